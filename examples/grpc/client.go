@@ -126,8 +126,7 @@ func (c *client) watch(stub pb.ObjectsClient) error {
 			c.revision = event.Revision
 		default:
 			fmt.Println(event.Type, event.Object.Name, event.Revision)
-			// More changes of the same transaction may follow.
-			c.revision = event.Revision - 1
+			c.revision = event.Object.Revision
 		}
 	}
 }

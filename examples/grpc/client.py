@@ -64,8 +64,7 @@ class Client:
                 self.revision = event.revision
             else:
                 print(pb.WatchEvent.Type.Name(event.type), event.object.name, event.revision)
-                # More changes of the same transaction may follow.
-                self.revision = event.revision - 1
+                self.revision = event.object.revision
 
 
 def main() -> None:

@@ -115,8 +115,7 @@ impl Client {
             if let Some(object) = &event.object {
                 let change = event.r#type().as_str_name();
                 println!("{change} {} {}", object.name, event.revision);
-                // More changes of the same transaction may follow.
-                self.revision = event.revision - 1;
+                self.revision = object.revision;
             } else {
                 self.revision = event.revision;
             }

@@ -158,6 +158,9 @@ async fn make(archive: &Path) {
     for n in 1..=COUNTS[0] {
         write(&replica, configmap("counter", n)).await;
     }
+    let mut pair = configmap("first", 1);
+    pair.writes.extend(configmap("second", 1).writes);
+    write(&replica, pair).await;
     replica.submit(Command::Compact(COMPACTED)).await.unwrap();
     replica.shutdown().await;
     drop(replica);
@@ -245,6 +248,12 @@ async fn go_on(archive: &Path) {
             Some(REQUEST.what)
         );
         assert_eq!(view.compacted(), COMPACTED);
+        // Directories from format 5 on have a transaction of two objects.
+        let pair = ["first", "second"].map(|name| view.stored(&key(name)));
+        assert_eq!(
+            pair[0].map(|it| it.transaction()),
+            pair[1].map(|it| it.revision())
+        );
         // An upgrade restricts nothing: the start does not take it for a new cluster.
         assert_eq!(cluster_defaults::first_labels(&view), json!({}));
         // The member's record and two objects came before the first.

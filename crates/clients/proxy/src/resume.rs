@@ -1,6 +1,6 @@
 //! Where a watch is to go on at another server, and what of it was told already. Pure.
 //!
-//! Events come in the order of revisions; those of one revision (one transaction) in the order of its writes, the same from every
+//! Events come in the order of revisions. In a cluster of 0.3.0, those of a transaction share one, and come in the order of its writes, the same from every
 //! server. So a watch goes on from the last revision that is certainly told whole: the one before that of the last event, or a
 //! bookmark's. What comes again of the last event's revision is counted, not compared.
 //!
@@ -36,7 +36,7 @@ pub struct Resume {
     bookmarks: bool,
     /// Whether one object at most is watched: each of its revisions is one event.
     alone: bool,
-    /// Whether the client may lack events of the revision that it has named. The server then repeats them (ADR 60).
+    /// Whether the client may lack events of the revision that it has named. A cluster of 0.3.0 then repeats them.
     lacks_start: bool,
 }
 

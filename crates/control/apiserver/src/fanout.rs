@@ -156,7 +156,7 @@ impl Fanout {
                 .cloned()
                 .collect();
             if !topics.is_empty() {
-                let frames = Arc::new(Frames::new(set.clone()));
+                let frames = Arc::new(Frames::new(hub.at, set.clone()));
                 for topic in topics {
                     topic.ring.lock().push(frames.clone());
                     if !woken.iter().any(|found| Arc::ptr_eq(found, &topic)) {
@@ -271,6 +271,8 @@ impl Subscription {
 
 /// One change set and what has been encoded of it so far.
 pub(crate) struct Frames {
+    /// The revision that the set follows.
+    previous: Revision,
     set: Arc<ChangeSet>,
     cells: Vec<Cells>,
 }
@@ -284,9 +286,13 @@ struct Cells {
 }
 
 impl Frames {
-    pub(crate) fn new(set: Arc<ChangeSet>) -> Self {
+    pub(crate) fn new(previous: Revision, set: Arc<ChangeSet>) -> Self {
         let cells = set.changes.iter().map(|_| Cells::default()).collect();
-        Self { set, cells }
+        Self {
+            previous,
+            set,
+            cells,
+        }
     }
 
     pub(crate) fn revision(&self) -> Revision {
@@ -310,7 +316,12 @@ impl Frames {
         match (kind, &change.before, &change.after) {
             (EventKind::Deleted, Some(before), _) => self.cells[index]
                 .gone
-                .get_or_init(|| Arc::new(at_revision(before, self.set.revision)))
+                .get_or_init(|| {
+                    Arc::new(at_revision(
+                        before,
+                        self.set.revision_of(self.previous, index),
+                    ))
+                })
                 .clone(),
             (_, _, Some(after)) => after.clone(),
             _ => change.object().clone(),

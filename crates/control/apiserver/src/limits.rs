@@ -296,9 +296,6 @@ pub const PAGE_VIEW_AGE: Duration = Duration::from_secs(300);
 /// Bytes of a list's answer sent at once.
 pub const LIST_CHUNK_BYTES: usize = 64 << 10;
 
-/// The events of a transaction share one HTTP chunk up to this size. Each watcher has its own copy.
-pub(crate) const WATCH_CHUNK_BYTES: usize = 1 << 20;
-
 /// How often a watch that asked for bookmarks gets one when nothing it sees changes: Kubernetes'
 /// `defaultBookmarkFrequency`.
 pub const BOOKMARK_PERIOD: Duration = Duration::from_secs(60);

@@ -42,8 +42,9 @@ use pontoon_api::{Body, Revision};
 use pontoon_leader::internal::{Fenced, Runner};
 use pontoon_objects::{NoWebhooks, Origin, Request, Webhooks, Writer};
 use pontoon_state::seeded::{self, Bug};
-use pontoon_state::{Replica, RequestTag, View};
+use pontoon_state::{Replica, View};
 use pontoon_world::World;
+use repeat::Tag;
 use serde_json::Value;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::Semaphore;
@@ -56,6 +57,7 @@ pub use list::Listed;
 pub(crate) use list::Listing;
 pub use manager::managed_by;
 pub(crate) use pontoon_objects::json::{fit_type, meta_mut, meta_text};
+pub(crate) use watch::Protocol;
 pub use watch::{Event, EventKind, WatchStream};
 
 /// The verb layer over one replica.
@@ -160,7 +162,7 @@ impl Verbs {
         &self,
         caller: &Caller,
         verb: Verb,
-        tag: Option<RequestTag>,
+        tag: Option<Tag>,
         dry_run: bool,
     ) -> Request {
         let mut request = Request::new(user_of(&caller.identity), Origin::Client, &self.world);
@@ -169,7 +171,7 @@ impl Verbs {
         }
         request.attribution = Tool::attribution(&request.user, request.now);
         request.dry_run = dry_run;
-        request.tag = tag.filter(|_| !dry_run);
+        request.tag = (tag.filter(|_| !dry_run)).map(|tag| tag.stored(&self.replica.view()));
         request.trace = pontoon_telemetry::trace::current().unwrap_or_default();
         request.addresses = Some(self.addresses);
         request.pod_network = self.pod_network;

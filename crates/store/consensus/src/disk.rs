@@ -169,6 +169,12 @@ pub trait StateDisk: Kv + Debug {
         Ok(())
     }
 
+    /// The same for transactions whose objects have revisions of their own.
+    #[doc(hidden)]
+    fn allow_object_revisions(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// Ends it: whoever still has the state gets errors.
     fn close(&self);
 }

@@ -15,6 +15,7 @@ use crate::waiters::Waiters;
 use futures::{Stream, StreamExt as _};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
+use pontoon_state::records::{Member, Record as _};
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Command, Entry, Feed, KvError, Machine, View, level};
 use pontoon_storage::StorageError;
@@ -95,9 +96,16 @@ impl Decoded {
     }
 
     /// Compaction reads the store, and so must find in it what came before, with the mark of how
-    /// far that is.
-    const fn stands_alone(&self) -> bool {
-        matches!(self.command, Some(Command::Compact(_)))
+    /// far that is. A member's record can raise the level, and the directory's format must follow
+    /// before the next entry.
+    fn stands_alone(&self) -> bool {
+        match &self.command {
+            Some(Command::Compact(_)) => true,
+            Some(Command::Transact(transaction)) => {
+                (transaction.writes.iter()).any(|write| *write.key().resource == *Member::RESOURCE)
+            }
+            Some(Command::Begin(_)) | None => false,
+        }
     }
 }
 
@@ -212,7 +220,7 @@ impl StateMachine {
             return Ok(());
         }
         let begun = Instant::now();
-        self.allow_compression()?;
+        self.raise_format()?;
         let marker = durable::encode_applied(self.last, &self.membership);
         let spans = spans(&batch.entries);
         let applied = self.machine.apply(&batch.entries, marker).map_err(failed)?;
@@ -238,9 +246,13 @@ impl StateMachine {
         Ok(())
     }
 
-    fn allow_compression(&self) -> Result<(), StorageError> {
-        match level::compresses(&self.feed.view()) {
-            true => self.store.allow_compression(),
+    fn raise_format(&self) -> Result<(), StorageError> {
+        let view = self.feed.view();
+        if level::compresses(&view) {
+            self.store.allow_compression()?;
+        }
+        match level::is_reached(&view, level::OBJECT_REVISIONS) {
+            true => self.store.allow_object_revisions(),
             false => Ok(()),
         }
     }
@@ -395,7 +407,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let view = self.machine.view();
         self.agreement.reset(&view);
         self.feed.reset(view);
-        self.allow_compression()?;
+        self.raise_format()?;
         self.waiters.obscure();
         self.report();
         ::metrics::counter!(metrics::INSTALLED).increment(1);

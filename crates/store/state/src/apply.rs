@@ -10,6 +10,7 @@ mod compact;
 mod history;
 mod load;
 mod transact;
+mod version;
 
 use crate::change::ChangeSet;
 use crate::command::Command;
@@ -51,9 +52,9 @@ pub struct Entry {
 pub struct Applied {
     /// One for each entry, in order; `None` for entries without a command.
     pub outcomes: Vec<Option<Outcome>>,
-    /// One for each revision taken, in order.
+    /// One for each transaction that changed something, in order.
     pub changes: Vec<Arc<ChangeSet>>,
-    /// The digest at each of these revisions.
+    /// The digest after each of these transactions.
     pub digests: Vec<(Revision, Digest)>,
     /// The view after the batch.
     pub view: Arc<View>,

@@ -1,6 +1,7 @@
 //! What a committed transaction changed.
 
 use crate::object::Object;
+use crate::span::Span;
 use pontoon_types::Revision;
 use std::sync::Arc;
 
@@ -24,7 +25,8 @@ impl Change {
     }
 }
 
-/// Everything that one transaction changed, at one revision. It is never split.
+/// Everything that one transaction changed. Only a watch that starts inside a transaction gets a part
+/// of one: the rest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangeSet {
     /// The transaction's revision.
@@ -36,6 +38,29 @@ pub struct ChangeSet {
 }
 
 impl ChangeSet {
+    /// The own revision of a change. `previous` is the revision that this set follows.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn revision_of(&self, previous: Revision, index: usize) -> Revision {
+        let span = Span {
+            first: previous.next(),
+            last: self.revision,
+        };
+        let written = self.changes[index].after.as_ref();
+        written.map_or_else(|| span.revision_of(index), |object| object.revision)
+    }
+
+    /// Without the changes up to the revision `seen`.
+    pub(crate) fn rest(&self, previous: Revision, seen: Revision) -> Self {
+        let changes = self.changes.iter().enumerate();
+        let unseen = changes.filter(|(index, _)| self.revision_of(previous, *index) > seen);
+        Self {
+            revision: self.revision,
+            changes: unseen.map(|(_, change)| change.clone()).collect(),
+            trace: self.trace.clone(),
+        }
+    }
+
     /// About how many bytes it needs in memory.
     #[must_use]
     pub fn weight(&self) -> usize {

@@ -31,7 +31,7 @@ pub enum Command {
     Begin(Revision),
 }
 
-/// Preconditions and writes at one revision: all of them or nothing.
+/// Preconditions and writes in one entry of the log: all of them or nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Transaction {
     /// The term in which a controller planned it. `apply` refuses it in another term.
@@ -55,7 +55,7 @@ pub enum Precondition {
     Live(Key),
     /// The stored object has this uid.
     Uid(Key, Arc<str>),
-    /// The stored object was last written at this revision.
+    /// The stored object has this revision, or the transaction that wrote it has.
     Revision(Key, Revision),
 }
 

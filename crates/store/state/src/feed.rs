@@ -172,22 +172,32 @@ impl Feed {
         }
     }
 
-    /// Changes after `after`.
+    /// Changes after `after`, which may be the revision of a change inside a transaction.
     ///
     /// # Errors
     /// [`WatchEnd::Expired`] when they are compacted.
     pub fn watch(self: &Arc<Self>, after: Revision) -> Result<Watch, WatchEnd> {
-        let ring = self.ring();
-        if after < ring.view.compacted() {
+        let view = self.view();
+        if after < view.compacted() {
             return Err(WatchEnd::Expired(after));
         }
-        let live = after >= ring.start;
-        drop(ring);
+        let after = match after < view.revision() {
+            true => (self.history.span(after).map_err(ended(after))?).watch_from(after),
+            false => after,
+        };
+        let live = after >= self.ring().start;
         Ok(Watch {
             feed: self.clone(),
             cursor: after,
             live,
         })
+    }
+}
+
+fn ended(cursor: Revision) -> impl Fn(PastError) -> WatchEnd {
+    move |error| match error {
+        PastError::Compacted(_) => WatchEnd::Expired(cursor),
+        error @ PastError::Kv(_) => WatchEnd::Store(error),
     }
 }
 
@@ -251,14 +261,8 @@ impl Watch {
             }
             Pulled::Behind if self.live => Err(WatchEnd::Expired(self.cursor)),
             Pulled::Behind => {
-                let sets =
-                    self.feed
-                        .history
-                        .batch_after(self.cursor)
-                        .map_err(|error| match error {
-                            PastError::Compacted(_) => WatchEnd::Expired(self.cursor),
-                            error @ PastError::Kv(_) => WatchEnd::Store(error),
-                        })?;
+                let sets = self.feed.history.batch_after(self.cursor);
+                let sets = sets.map_err(ended(self.cursor))?;
                 // A snapshot has replaced the changes that memory should hold.
                 if sets.is_empty() {
                     return Err(WatchEnd::Expired(self.cursor));
@@ -287,9 +291,13 @@ impl Watch {
         if from == ring.sets.len() {
             return Ok(Pulled::Nothing);
         }
-        Ok(Pulled::Sets(
-            ring.sets.range(from..).take(WATCH_BATCH).cloned().collect(),
-        ))
+        let mut sets = Vec::from_iter(ring.sets.range(from..).take(WATCH_BATCH).cloned());
+        let previous = (from.checked_sub(1)).map_or(ring.start, |it| ring.sets[it].revision);
+        drop(ring);
+        if previous < self.cursor {
+            sets[0] = Arc::new(sets[0].rest(previous, self.cursor));
+        }
+        Ok(Pulled::Sets(sets))
     }
 }
 

@@ -1,8 +1,9 @@
 //! Shared with the other crates of Pontoon. It may change in any release.
 
 pub mod level {
-    pub use crate::level::{MARKERS, REPLICATED_VOLUMES, SHORT_JOURNAL};
+    pub use crate::level::{MARKERS, OBJECT_REVISIONS, REPLICATED_VOLUMES, SHORT_JOURNAL};
 }
 pub mod marker {
     pub use crate::marker::*;
 }
+pub use crate::span::Span;

@@ -19,7 +19,7 @@ use crate::records::{self, Member, Record as _, Wish};
 use crate::{Precondition, View};
 
 /// This program's level.
-pub const LEVEL: u32 = 11;
+pub const LEVEL: u32 = 12;
 
 /// The level from which on a transaction may have
 /// [`TRANSACTION_WRITES`](crate::limits::TRANSACTION_WRITES).
@@ -55,7 +55,7 @@ pub const DEVICES: u32 = 8;
 pub const REPLICATED_VOLUMES: u32 = 9;
 
 /// The level from which on a marker follows a transaction that changes several objects of one
-/// resource (ADR 60).
+/// resource. It ends with [`OBJECT_REVISIONS`].
 #[doc(hidden)]
 pub const MARKERS: u32 = 10;
 
@@ -63,6 +63,11 @@ pub const MARKERS: u32 = 10;
 /// UUIDs in binary. Values are encrypted one by one, so the engine cannot compress that away.
 #[doc(hidden)]
 pub const SHORT_JOURNAL: u32 = 11;
+
+/// The level from which on each change of a transaction has its own revision (ADR 60), and the digest
+/// of a request covers its content.
+#[doc(hidden)]
+pub const OBJECT_REVISIONS: u32 = 12;
 
 /// A program is too old for a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -103,7 +108,9 @@ pub fn compresses(view: &View) -> bool {
 
 /// A view without members says no: it may be that of a new server, which has not applied the records of
 /// older ones yet.
-pub(crate) fn is_reached(view: &View, level: u32) -> bool {
+#[doc(hidden)]
+#[must_use]
+pub fn is_reached(view: &View, level: u32) -> bool {
     struct Known(Option<u32>);
     let known = view.derived(&[Member::RESOURCE], |view, _| {
         let members = records::members(view);

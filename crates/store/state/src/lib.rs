@@ -6,13 +6,12 @@
 //! cannot be read or written. The process then stops.
 //!
 //! Invariants:
-//! - a revision belongs to exactly one committed transaction, and every object that the transaction
-//!   wrote carries it;
+//! - a revision belongs to exactly one committed transaction, and no reader sees a part of one;
 //! - a view holds exactly what the store holds at its revision;
 //! - equal digests mean equal objects, and a store whose objects do not match its digest does not
 //!   open;
 //! - a request with an id is done once, as long as the id is remembered;
-//! - the change feed has every committed revision after the compacted one, once and in order.
+//! - the change feed has every committed transaction after the compacted one, once and in order.
 #![cfg_attr(
     not(test),
     deny(
@@ -56,6 +55,8 @@ pub mod restore;
 pub mod seeded;
 mod slot;
 pub mod solo;
+#[doc(hidden)]
+mod span;
 mod summary;
 pub mod tally;
 mod typed;

@@ -1,4 +1,4 @@
-//! Transaction markers (ADR 60).
+//! Transaction markers, which a cluster writes at levels 10 and 11, as its older servers do.
 //!
 //! A transaction that changes several objects of one resource is followed by a revision that changes only the
 //! marker record. Both are published together, so no view has the revision of such a transaction. A client that

@@ -15,6 +15,8 @@ pub(crate) struct Slot {
     pub(crate) form: Form,
     /// Its share of the view's digest, so that no version is hashed twice.
     pub(crate) digest: Digest,
+    /// The distance from its own revision to that of its transaction.
+    pub(crate) ahead: u16,
 }
 
 /// Both give the same answers.

@@ -212,6 +212,20 @@ impl<'a, K> Stored<'a, K> {
         self.slot.revision()
     }
 
+    /// The revision of the transaction that wrote this version.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn transaction(self) -> Revision {
+        Revision(self.revision().0 + u64::from(self.slot.ahead))
+    }
+
+    /// Whether a condition that names this revision holds: it is the version's own, or its transaction's.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_at(self, revision: Revision) -> bool {
+        revision == self.revision() || revision == self.transaction()
+    }
+
     /// The metadata that indexes and plans need.
     #[must_use]
     pub fn meta(self) -> &'a Meta {

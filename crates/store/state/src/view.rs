@@ -340,6 +340,7 @@ impl View {
         let slot = Slot {
             form,
             digest: Digest::of(object),
+            ahead: 0,
         };
         self.digest.plus(slot.digest);
         self.derived.touch(&object.key.resource);
@@ -356,6 +357,15 @@ impl View {
         let before = before.object();
         self.index(&key, Some(&before), Some(object));
         Some(before)
+    }
+
+    /// Notes how far the revision of the transaction that wrote an object is ahead of the object's.
+    pub(crate) fn set_ahead(&mut self, key: &Key, ahead: u16) {
+        if ahead > 0
+            && let Some(slot) = self.objects.get_mut(key.joined().as_slice())
+        {
+            slot.ahead = ahead;
+        }
     }
 
     /// Removes an object, and returns it.

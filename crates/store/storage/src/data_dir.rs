@@ -11,9 +11,13 @@ use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 /// The format that this program writes, and the newest it reads. Raised when an older program could
-/// no longer read what this one writes. Format 4 has compressed values. A directory has format 3 until
-/// [`FormatFile::raise`], so that a server can go back while its cluster has older ones.
-pub const FORMAT: u32 = 4;
+/// no longer read what this one writes. Format 5 has a revision for each object. A directory keeps its
+/// format until it is raised, so that a server can go back while its cluster has older ones.
+pub const FORMAT: u32 = 5;
+
+/// The first format with compressed values.
+#[doc(hidden)]
+pub const COMPRESSED_FORMAT: u32 = 4;
 
 /// The oldest format that this program reads. No release wrote format 1, in which the log was a
 /// RocksDB, or 2, in which nothing was sealed.
@@ -66,10 +70,16 @@ impl FormatFile {
     /// # Errors
     /// [`StorageError`].
     pub fn raise(&self) -> Result<(), StorageError> {
+        self.raise_to(FORMAT)
+    }
+
+    /// As [`FormatFile::raise`], to the given format.
+    #[doc(hidden)]
+    pub fn raise_to(&self, least: u32) -> Result<(), StorageError> {
         let mut format = self.format.lock();
-        if *format < FORMAT {
-            write_format(&self.root, &self.identity, FORMAT)?;
-            *format = FORMAT;
+        if *format < least {
+            write_format(&self.root, &self.identity, least)?;
+            *format = least;
         }
         Ok(())
     }

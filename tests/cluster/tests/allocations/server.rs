@@ -79,8 +79,7 @@ impl Server {
             let puts = objects.fold(Transaction::default(), |all, (key, it)| all.put(key, it));
             self.commit(puts).await;
         }
-        // The first transaction with several objects adds the marker record.
-        assert!((size..=size + 1).contains(&self.store.view().len()));
+        assert_eq!(self.store.view().len(), size);
     }
 
     pub async fn commit(&self, transaction: Transaction) {

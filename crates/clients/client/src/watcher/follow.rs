@@ -7,12 +7,14 @@ use crate::{
     limits::{BACKOFF_FIRST, BACKOFF_LONGEST},
 };
 use futures::{Stream, StreamExt as _};
-use pontoon_wire::internal::pontoon::v1::{Target, WatchEvent, watch_event};
+use pontoon_wire::internal::pontoon::v1::{Object, Target, WatchEvent, watch_event};
 use std::{collections::HashSet, time::Duration};
 
 /// What was told: enough to ask for the rest, and to know what comes twice.
 #[derive(Debug)]
 struct Told {
+    /// Where the caller began, which may be inside a transaction.
+    start: u64,
     /// Everything up to this revision.
     whole: u64,
     /// The last revision of which something was told.
@@ -24,6 +26,7 @@ struct Told {
 impl Told {
     fn new(from: u64) -> Self {
         Self {
+            start: from,
             whole: from,
             last: from,
             objects: HashSet::new(),
@@ -36,7 +39,8 @@ impl Told {
             self.whole = self.whole.max(event.revision);
             return true;
         }
-        if event.revision < self.last {
+        let is_before_start = |object: &Object| (1..=self.start).contains(&object.revision);
+        if event.revision < self.last || event.object.as_ref().is_some_and(is_before_start) {
             return false;
         }
         if event.revision > self.last {
@@ -100,7 +104,6 @@ pub fn follow(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pontoon_wire::internal::pontoon::v1::Object;
 
     fn event(kind: watch_event::Type, name: &str, revision: u64) -> WatchEvent {
         let object = Object {
@@ -112,6 +115,20 @@ mod tests {
             object: (!name.is_empty()).then_some(object),
             revision,
         }
+    }
+
+    #[test]
+    fn a_start_inside_a_transaction_does_not_get_its_earlier_changes_after_a_break() {
+        let change = |name, revision| {
+            let mut event = event(watch_event::Type::Added, name, 14);
+            event.object.as_mut().unwrap().revision = revision;
+            event
+        };
+        let mut told = Told::new(11);
+        assert!(told.is_new(&change("b", 12)));
+        let again = [("a", 11), ("b", 12), ("c", 14)];
+        let again = again.map(|(name, revision)| told.is_new(&change(name, revision)));
+        assert_eq!(again, [false, false, true]);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use crate::reviews::Question;
 use crate::selection::Selection;
 use crate::verbs::apply::culprit;
 use crate::verbs::managed_by;
-use crate::verbs::{Action, Applied, Event, EventKind, Planned, Purpose};
+use crate::verbs::{Action, Applied, Event, EventKind, Planned, Protocol, Purpose};
 use futures::future::BoxFuture;
 use futures::{Stream, StreamExt as _};
 use k8s_openapi::api::core::v1::Pod;
@@ -443,7 +443,8 @@ pub(super) fn foretold(pod: PodForecast) -> wire::PlannedPod {
     }
 }
 
-fn event(target: &Target, event: Event) -> wire::WatchEvent {
+/// `revision` is that of the event's transaction.
+fn event(target: &Target, (revision, event): (Revision, Event)) -> wire::WatchEvent {
     match event {
         Event::Change {
             kind,
@@ -455,14 +456,13 @@ fn event(target: &Target, event: Event) -> wire::WatchEvent {
                 EventKind::Modified => Type::Modified,
                 EventKind::Deleted => Type::Deleted,
             };
-            let revision = changed.revision.0;
             wire::WatchEvent {
                 r#type: kind.into(),
                 object: Some(object(target.descriptor(), &changed)),
-                revision,
+                revision: revision.0,
             }
         }
-        Event::Bookmark { revision, .. } => wire::WatchEvent {
+        Event::Bookmark { .. } => wire::WatchEvent {
             r#type: Type::Bookmark.into(),
             object: None,
             revision: revision.0,
@@ -506,12 +506,14 @@ impl Objects for Front {
         target.name.clear();
         let permit = self.server.gates.watch(&caller.identity)?;
         let ended = self.server.admit_watch().await?;
-        let mut events = self.verbs.watch(&caller, &target, options).await?;
+        let mut events = self
+            .verbs
+            .start_watch(&caller, &target, options, Protocol::Grpc)
+            .await?;
         let server = self.server.clone();
         let stream = async_stream::stream! {
             let _permit = permit;
-            // A revision is not told by halves: who goes on elsewhere does so behind the last one
-            // seen.
+            // A watch ends only between transactions.
             let mut whole = true;
             loop {
                 let next = tokio::select! {
@@ -522,7 +524,7 @@ impl Objects for Front {
                     }
                     next = events.next() => next,
                 };
-                whole = !matches!(next, Some(Ok(Event::Change { whole: false, .. })));
+                whole = !matches!(next, Some(Ok((_, Event::Change { whole: false, .. }))));
                 match next {
                     Some(Ok(found)) => yield Ok(event(&target, found)),
                     Some(Err(error)) => {

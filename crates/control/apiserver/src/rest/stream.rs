@@ -10,11 +10,11 @@ use super::table::Maker;
 use super::websocket::{self, Handshake};
 use crate::error::VerbError;
 use crate::fanout::line_of_text;
-use crate::limits::{ABORT_DELAY, WATCH_CHUNK_BYTES};
+use crate::limits::ABORT_DELAY;
 use crate::request::{Freshness, Target};
 use crate::respond;
 use crate::server::ApiServer;
-use crate::verbs::Event;
+use crate::verbs::{Event, Protocol};
 use axum::body::Body;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -49,16 +49,13 @@ pub(super) async fn watch(
     let handshake = handshake(&mut asked)?;
     let permit = server.gates.watch(&asked.caller.identity)?;
     let ended = server.admit_watch().await?;
-    // Python's client asks for no bookmarks, but takes an HTTP chunk whole or not at all (ADR 60).
-    let joins = form == Form::JSON && !options.bookmarks && handshake.is_none();
-    let mut chunk = Vec::new();
     let mut events = server
         .verbs
-        .watch_resumable(&asked.caller, &target, options)
+        .start_watch(&asked.caller, &target, options, Protocol::Rest)
         .await?;
     let world = server.verbs.world.clone();
     let mut first = true;
-    // A revision is not told by halves: who goes on elsewhere does so behind the last one seen.
+    // A watch ends only between transactions.
     let mut whole = true;
     let lines = async_stream::stream! {
         let _permit = permit;
@@ -71,6 +68,7 @@ pub(super) async fn watch(
                 next = events.next() => next,
             };
             let Some(event) = next else { return };
+            let event = event.map(|(_, event)| event);
             whole = !matches!(event, Ok(Event::Change { whole: false, .. }));
             maker.now = world.now();
             let (line, last) = match event.and_then(|event| render(&event, form, &maker, first)) {
@@ -81,14 +79,7 @@ pub(super) async fn watch(
                 },
             };
             first = false;
-            if joins && !(whole && chunk.is_empty()) {
-                chunk.extend_from_slice(&line);
-                if whole || chunk.len() > WATCH_CHUNK_BYTES {
-                    yield Bytes::from(std::mem::take(&mut chunk));
-                }
-            } else {
-                yield line;
-            }
+            yield line;
             if last {
                 return;
             }

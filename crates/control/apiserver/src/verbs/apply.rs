@@ -10,7 +10,7 @@ pub(crate) mod set;
 
 pub use folder::Folder;
 
-use super::repeat::Outcome;
+use super::repeat::{Outcome, Tag};
 use super::update::{check_version, plain_json};
 use super::{Verbs, meta_text};
 use crate::audit;
@@ -27,7 +27,7 @@ use pontoon_objects::fields::{LAST_APPLIED, Mode};
 use pontoon_objects::json;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Drafted, Effect, Request, Start, Stop};
-use pontoon_state::{Change, Key, RequestTag, Transaction, View};
+use pontoon_state::{Change, Key, Transaction, View};
 use serde_json::Value;
 use set::{Leftover, Set};
 use std::collections::HashMap;
@@ -139,6 +139,7 @@ impl Verbs {
         options: &WriteOptions,
         set: Option<&Set>,
     ) -> Result<(Planned, Vec<Leftover>), VerbError> {
+        let content = caller.content(&Vec::from_iter(documents.iter().map(|it| &it.value)));
         let items = items(self, caller, documents, default_namespace, options).await?;
         let keys: Vec<String> = items
             .iter()
@@ -146,7 +147,7 @@ impl Verbs {
             .chain(set.map(Set::tag))
             .collect();
         let tag = caller
-            .tag_of("apply", keys.iter().map(String::as_str))
+            .tag_of("apply", keys.iter().map(String::as_str), content)
             .filter(|_| !options.dry_run);
         if tag.is_some() {
             // What was done by an earlier copy is to be told, and would else be found as it should
@@ -189,7 +190,7 @@ impl Verbs {
         items: &[Item],
         set: Option<&Set>,
         options: &WriteOptions,
-        tag: Option<RequestTag>,
+        tag: Option<Tag>,
     ) -> Result<(Vec<Applied>, Vec<Leftover>, Revision), VerbError> {
         let request = self.apply_request(caller, items, tag, options.dry_run);
         let writer = self.writer();
@@ -282,7 +283,7 @@ impl Verbs {
         &self,
         caller: &Caller,
         items: &[Item],
-        tag: Option<RequestTag>,
+        tag: Option<Tag>,
         dry_run: bool,
     ) -> Request {
         let mut request = self.request(caller, Verb::Patch, tag, dry_run);
@@ -372,7 +373,7 @@ fn draft_change(
             .conflict("the object is being deleted; wait until it is gone, then apply again")
             .into());
     }
-    check_version(target, sent, current.object)?;
+    check_version(draft.view, target, sent, current.object)?;
     let mut drafted = draft.apply(target, Some(current), sent, Part::Main, Mode::TakeOver)?;
     let metadata = &current.value["metadata"];
     let applied =

@@ -32,12 +32,12 @@ impl Verbs {
         if !name.is_empty() && name != target.name {
             return Err(super::update::wrong_name(target, name));
         }
-        let tag = caller.tag(Verb::Create, target, &target.name);
+        let tag = caller.tag(Verb::Create, target, &target.name, caller.content(binding));
         let request = self.request(caller, Verb::Create, tag, options.dry_run);
-        let written = self.write(request, Start::Newest, target, |draft| {
+        let written = self.write((request, tag), Start::Newest, target, |draft| {
             draft.admit(Operation::Create, target, &mut binding.clone())?;
             let current = draft.current(target)?;
-            super::update::check_version(target, binding, current.object)?;
+            super::update::check_version(draft.view, target, binding, current.object)?;
             check_unbound(target, &current)?;
             let mut pod = current.value.clone();
             annotate(&mut pod, &binding["metadata"]["annotations"]);

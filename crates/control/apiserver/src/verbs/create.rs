@@ -25,6 +25,7 @@ impl Verbs {
         self.permit_verb(caller, Verb::Create, target).await?;
         audit::sent(Verb::Create, target, &body.value);
         let mut object = body.value;
+        let content = caller.content(&object);
         fit_to_target(target, &mut object)?;
         let mut object = Body::from(object);
         let warnings = check_body(target, &mut object, &body.duplicates, options.validation)?;
@@ -35,10 +36,10 @@ impl Verbs {
             "" => &stem[..stem.floor_char_boundary(GENERATE_PREFIX_BYTES)],
             name => name,
         };
-        let tag = caller.tag(Verb::Create, target, name);
+        let tag = caller.tag(Verb::Create, target, name, content);
         let request = self.request(caller, Verb::Create, tag, options.dry_run);
         let mut attempts = Attempts::new(object);
-        let written = self.write(request, Start::Local, &made, |draft| {
+        let written = self.write((request, tag), Start::Local, &made, |draft| {
             draft.create_body(&made, attempts.body())
         });
         let mut written = written.await?;

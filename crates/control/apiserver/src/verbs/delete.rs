@@ -2,17 +2,18 @@
 
 use super::Verbs;
 use super::repeat::Outcome;
-use super::update::plain_json;
+use super::update::{is_at, plain_json};
 use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, DeleteOptions, ResourceName, Target, Verb};
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::Revision;
 use pontoon_api::deletion::{self, Propagation};
 use pontoon_objects::json::meta_text;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Effect, Start, Stop};
-use pontoon_state::Object;
+use pontoon_state::{Object, View};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -57,12 +58,16 @@ impl Verbs {
         options: &DeleteOptions,
         before: impl Fn(&mut Draft<'_>, &Current<'_>) -> Result<Option<Value>, Stop> + Send + Sync,
     ) -> Result<Deleted, VerbError> {
-        let tag = caller.tag(Verb::Delete, target, &target.name);
+        let conditions = (&options.uid, &options.revision);
+        let propagation = options.propagation.map(|it| it as u8);
+        let content = caller.content(&(conditions, options.grace, propagation));
+        let tag = caller.tag(Verb::Delete, target, &target.name, content);
         let request = self.request(caller, Verb::Delete, tag, options.dry_run);
-        let (tag, now, writer) = (request.tag, request.now, self.writer());
+        let (now, writer) = (request.now, self.writer());
+        let tag = tag.filter(|_| !options.dry_run);
         let work = writer.write(request, Start::Newest, |draft| {
             let current = draft.current(target)?;
-            check_preconditions(target, options, current.object)?;
+            check_preconditions(draft.view, target, options, current.object)?;
             let condition = before(draft, &current)?;
             let how = deletion::Options {
                 grace_seconds: options.grace,
@@ -99,11 +104,17 @@ fn default_propagation(target: &Target, object: &Object) -> Option<Propagation> 
 }
 
 fn check_preconditions(
+    view: &View,
     target: &Target,
     options: &DeleteOptions,
     current: &Object,
 ) -> Result<(), VerbError> {
     let revision = current.revision.to_string();
+    let holds = |wanted: &str| {
+        wanted
+            .parse()
+            .is_ok_and(|it| is_at(view, current, Revision(it)))
+    };
     let failed = |what: &str, wanted: &str, found: &str, why: &str| {
         let detail = format!(
             "the {what} in the precondition ({wanted}) does not match the {what} in record ({found}). The object might have been \
@@ -120,7 +131,7 @@ fn check_preconditions(
         (Some(uid), _) if **uid != *current.meta.uid => {
             failed("UID", uid, &current.meta.uid, "deleted and then recreated")
         }
-        (_, Some(wanted)) if *wanted != revision => {
+        (_, Some(wanted)) if !holds(wanted) => {
             failed("ResourceVersion", wanted, &revision, "modified")
         }
         _ => Ok(()),

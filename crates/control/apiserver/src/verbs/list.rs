@@ -272,13 +272,16 @@ impl Verbs {
             return Ok(Source::View(view));
         }
         let view = self.reached(revision).await?;
-        Ok(
-            if view.revision() == revision || seeded::makes(Bug::PageOfPresent) {
-                Source::View(view)
-            } else {
-                Source::Past(revision)
-            },
-        )
+        if view.revision() == revision || seeded::makes(Bug::PageOfPresent) {
+            return Ok(Source::View(view));
+        }
+        // A list shows whole transactions, and reports the revision that it shows. A compacted
+        // revision fails when its page is read.
+        let history = self.replica.history();
+        let span = blocking(move || history.span(revision)).await?;
+        Ok(Source::Past(
+            span.map_or(revision, |it| it.state_at(revision)),
+        ))
     }
 
     /// The outer error is of a read that did not finish, and the inner one is the store's answer.

@@ -36,6 +36,7 @@ impl Verbs {
             verb: Verb::Patch,
             part: part_of(target)?,
             dry_run: options.dry_run,
+            content: caller.content(sent),
         };
         let validation = options.validation;
         let written = self

@@ -4,7 +4,7 @@
 //! The store refuses the second transaction of an id ([`pontoon_state::requests`]); here the
 //! refusal, and whatever else a repetition meets because its first copy was faster (a name that is
 //! taken, a version that is gone), becomes the answer that the first copy had. An id counts for one
-//! caller, one verb and one object.
+//! caller, one verb, one object and one content.
 
 use super::get::{blocking, past};
 use super::{Deleted, Verbs};
@@ -16,7 +16,8 @@ use pontoon_api::deletion::is_released;
 use pontoon_objects::{Draft, Drafted, Effect, Request, Start, Stop};
 use pontoon_state::apply::PastError;
 use pontoon_state::seeded::{self, Bug};
-use pontoon_state::{Change, ChangeSet, Key, RequestTag, View};
+use pontoon_state::{Change, ChangeSet, Done, Key, RequestTag, View, level};
+use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -32,13 +33,78 @@ pub(super) enum Outcome<T> {
 /// What an earlier copy of a request did.
 pub(super) struct Repeat(Arc<ChangeSet>);
 
+/// A digest of what a request sends.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Content(u64);
+
+/// What the copies of a request have in common.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Tag {
+    /// Its digest covers verb and object. A cluster with servers of 0.3.0 stores only that.
+    bare: RequestTag,
+    content: Content,
+}
+
+impl Tag {
+    /// The form that the cluster of this view stores.
+    pub(super) fn stored(self, view: &View) -> RequestTag {
+        match level::is_reached(view, level::OBJECT_REVISIONS) {
+            true => self.with_content(),
+            false => self.bare,
+        }
+    }
+
+    const fn with_content(self) -> RequestTag {
+        RequestTag {
+            what: self.bare.what ^ self.content.0,
+            ..self.bare
+        }
+    }
+
+    /// The earlier copy of the request.
+    ///
+    /// # Errors
+    /// 400 when another request had its id.
+    pub(super) fn done(self, view: &View) -> Result<Option<Done>, VerbError> {
+        match view.done(&self.bare.id) {
+            Some(done) if ![self.bare.what, self.with_content().what].contains(&done.what) => {
+                Err(bad_request(
+                    "pontoon-request-id was used for another request before: every request needs an id of its own",
+                ))
+            }
+            done => Ok(done),
+        }
+    }
+}
+
 impl Caller {
+    /// It costs nothing for a request without an id. The id salts it, because digests are stored
+    /// unencrypted and a request may hold a password.
+    pub(super) fn content(&self, sent: &impl Serialize) -> Content {
+        Content(self.request.map_or(0, |request| {
+            let mut digest = Sha256::new_with_prefix(request);
+            serde_json::to_writer(&mut digest, sent).expect("what was sent as JSON is JSON");
+            u64::from_be_bytes(
+                *digest
+                    .finalize()
+                    .first_chunk()
+                    .expect("SHA-256 gives 32 bytes"),
+            )
+        }))
+    }
+
     /// Marks what the caller's request comes to; `None` when it has no id. `name` is the object's,
     /// or what it is to be generated from.
-    pub(super) fn tag(&self, verb: Verb, target: &Target, name: &str) -> Option<RequestTag> {
+    pub(super) fn tag(
+        &self,
+        verb: Verb,
+        target: &Target,
+        name: &str,
+        content: Content,
+    ) -> Option<Tag> {
         let storage = target.kind.storage();
         let parts: [&str; 4] = [&storage, &target.namespace, name, &target.subresource];
-        self.tag_of(verb.as_str(), parts)
+        self.tag_of(verb.as_str(), parts, content)
     }
 
     /// As [`Caller::tag`], of whatever the parts describe.
@@ -46,7 +112,8 @@ impl Caller {
         &self,
         verb: &'a str,
         parts: impl IntoIterator<Item = &'a str>,
-    ) -> Option<RequestTag> {
+        content: Content,
+    ) -> Option<Tag> {
         let request = self.request?;
         let mut id = Sha256::new();
         id.update(request);
@@ -57,10 +124,11 @@ impl Caller {
             what.update(part);
         }
         let (id, what) = (id.finalize(), what.finalize());
-        Some(RequestTag {
+        let bare = RequestTag {
             id: *id.first_chunk().expect("SHA-256 gives 32 bytes"),
             what: u64::from_be_bytes(*what.first_chunk().expect("SHA-256 gives 32 bytes")),
-        })
+        };
+        Some(Tag { bare, content })
     }
 }
 
@@ -69,12 +137,12 @@ impl Verbs {
     /// form.
     pub(super) async fn write(
         &self,
-        request: Request,
+        (request, tag): (Request, Option<Tag>),
         start: Start,
         target: &Target,
         mut step: impl FnMut(&mut Draft<'_>) -> Result<Drafted, Stop> + Send,
     ) -> Result<Written, VerbError> {
-        let (tag, writer) = (request.tag, self.writer());
+        let (tag, writer) = (tag.filter(|_| !request.dry_run), self.writer());
         let done = match self
             .once(
                 tag,
@@ -104,7 +172,7 @@ impl Verbs {
     /// A failed attempt looks again: the view here has everything that made it fail.
     pub(super) async fn once<T>(
         &self,
-        tag: Option<RequestTag>,
+        tag: Option<Tag>,
         work: impl Future<Output = Result<T, VerbError>> + Send,
     ) -> Result<Outcome<T>, VerbError> {
         let Some(tag) = tag else {
@@ -122,15 +190,10 @@ impl Verbs {
         }
     }
 
-    async fn done(&self, view: &View, tag: RequestTag) -> Result<Option<Repeat>, VerbError> {
-        let Some(done) = view.done(&tag.id) else {
+    async fn done(&self, view: &View, tag: Tag) -> Result<Option<Repeat>, VerbError> {
+        let Some(done) = tag.done(view)? else {
             return Ok(None);
         };
-        if done.what != tag.what {
-            return Err(bad_request(
-                "pontoon-request-id was used for another request before: every request needs an id of its own",
-            ));
-        }
         metrics::repeated();
         let (history, revision) = (self.replica.history(), done.revision);
         let before = Revision(revision.0 - 1);

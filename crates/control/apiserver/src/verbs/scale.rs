@@ -52,8 +52,10 @@ impl Verbs {
         if !name.is_empty() && name != target.name {
             return Err(super::update::wrong_name(target, name));
         }
-        self.rescale(caller, target, Verb::Update, options, |_| Ok(scale.clone()))
-            .await
+        self.rescale(caller, target, (Verb::Update, scale), options, |_| {
+            Ok(scale.clone())
+        })
+        .await
     }
 
     pub(super) async fn patch_scale(
@@ -63,7 +65,8 @@ impl Verbs {
         patch: &PatchBody,
         options: &WriteOptions,
     ) -> Result<Written, VerbError> {
-        self.rescale(caller, target, Verb::Patch, options, |scale| {
+        let (PatchBody::Json(sent) | PatchBody::Merge(sent) | PatchBody::Strategic(sent)) = patch;
+        self.rescale(caller, target, (Verb::Patch, sent), options, |scale| {
             // Scale has no list that merges by key: strategic and merge patches mean the same.
             let (patch, how) = match patch {
                 PatchBody::Json(patch) => (patch, PatchType::Json),
@@ -79,7 +82,7 @@ impl Verbs {
         &self,
         caller: &Caller,
         target: &Target,
-        verb: Verb,
+        (verb, sent): (Verb, &Value),
         options: &WriteOptions,
         mut new: impl FnMut(&Value) -> Result<Value, VerbError> + Send,
     ) -> Result<Written, VerbError> {
@@ -87,6 +90,7 @@ impl Verbs {
             verb,
             part: Part::Main,
             dry_run: options.dry_run,
+            content: caller.content(sent),
         };
         let written = self
             .change(caller, target, manner, |stored| {

@@ -29,17 +29,18 @@ impl Verbs {
         self.permit_verb(caller, Verb::Patch, target).await?;
         audit::sent(Verb::Patch, target, &body.value);
         let warnings = duplicates(&body, options.validation)?;
+        let content = caller.content(&body.value);
         let (sent, part) = configuration(target, body.value)?;
-        let tag = caller.tag(Verb::Patch, target, &target.name);
+        let tag = caller.tag(Verb::Patch, target, &target.name, content);
         let request = self.request(caller, Verb::Patch, tag, options.dry_run);
-        let written = self.write(request, Start::Newest, target, |draft| {
+        let written = self.write((request, tag), Start::Newest, target, |draft| {
             if target.subresource.is_empty() && draft.view.stored(&target.key()).is_none() {
                 self.authorize(caller, Verb::Create, target)?;
                 let sent = of_new(target, sent.clone())?;
                 return draft.apply(target, None, &sent, part, mode);
             }
             let current = draft.current(target)?;
-            check_revision(target, &sent, current.object)?;
+            check_revision(draft.view, target, &sent, current.object)?;
             draft.apply(target, Some(&current), &sent, part, mode)
         });
         let mut written = self.answer(target, written.await?).await?;

@@ -1,16 +1,17 @@
 //! update: a whole object replaced, and what every change of an existing object shares.
 
 use super::attempts::Attempts;
+use super::repeat::Content;
 use super::{Verbs, check_body, fit_to_target, meta_mut, meta_text};
 use crate::audit;
 use crate::error::{VerbError, bad_request, internal_error};
 use crate::request::{Caller, Target, Verb, WriteOptions, Written};
 use pontoon_api::decode::Document;
 use pontoon_api::kind::Refusal;
-use pontoon_api::{Body, FieldError, FieldErrorKind, Part};
+use pontoon_api::{Body, FieldError, FieldErrorKind, Part, Revision};
 use pontoon_objects::json::items;
 use pontoon_objects::{Draft, Drafted, Start, Stop};
-use pontoon_state::Object;
+use pontoon_state::{Object, View};
 use serde_json::Value;
 
 /// One attempt's proposal: the new body made from the current object.
@@ -27,6 +28,7 @@ pub(super) struct Manner {
     pub verb: Verb,
     pub part: Part,
     pub dry_run: bool,
+    pub content: Content,
 }
 
 impl Verbs {
@@ -45,6 +47,7 @@ impl Verbs {
         audit::sent(Verb::Update, target, &body.value);
         let answered = |written: &Written| audit::answered(Verb::Update, target, &written.json);
         let mut object = body.value;
+        let content = caller.content(&object);
         if target.subresource == "scale" {
             return (self.update_scale(caller, target, &object, options).await).inspect(answered);
         }
@@ -59,10 +62,10 @@ impl Verbs {
         }
         let mut object = Body::from(object);
         let warnings = check_body(target, &mut object, &body.duplicates, options.validation)?;
-        let tag = caller.tag(Verb::Update, target, &target.name);
+        let tag = caller.tag(Verb::Update, target, &target.name, content);
         let request = self.request(caller, Verb::Update, tag, options.dry_run);
         let mut attempts = Attempts::new(object);
-        let written = self.write(request, Start::Newest, target, |draft| {
+        let written = self.write((request, tag), Start::Newest, target, |draft| {
             let object = attempts.body();
             if target.subresource == "finalize" {
                 return finalize(draft, target, &object);
@@ -74,7 +77,7 @@ impl Verbs {
             }
             let current = draft.current(target)?;
             demand_version(target, &object)?;
-            check_version(target, &object, current.object)?;
+            check_version(draft.view, target, &object, current.object)?;
             draft.update_body(target, &current, object, part)
         });
         let mut written = written.await?;
@@ -91,12 +94,12 @@ impl Verbs {
         manner: Manner,
         mut edit: impl FnMut(&Value) -> Result<Edit, VerbError> + Send,
     ) -> Result<Written, VerbError> {
-        let tag = caller.tag(manner.verb, target, &target.name);
+        let tag = caller.tag(manner.verb, target, &target.name, manner.content);
         let request = self.request(caller, manner.verb, tag, manner.dry_run);
-        self.write(request, Start::Newest, target, |draft| {
+        self.write((request, tag), Start::Newest, target, |draft| {
             let current = draft.current(target)?;
             let Edit { body, warnings } = edit(&current.value)?;
-            check_revision(target, &body, current.object)?;
+            check_revision(draft.view, target, &body, current.object)?;
             // The kind refuses a patch that changes the uid, like any other fixed field.
             if manner.verb == Verb::Update {
                 check_uid(target, &body, current.object)?;
@@ -112,7 +115,7 @@ impl Verbs {
 /// The `finalize` subresource of namespaces: the only way to change `spec.finalizers`.
 fn finalize(draft: &mut Draft<'_>, target: &Target, sent: &Value) -> Result<Drafted, Stop> {
     let current = draft.current(target)?;
-    check_version(target, sent, current.object)?;
+    check_version(draft.view, target, sent, current.object)?;
     let [new, old] = [sent, &current.value].map(|it| {
         let names = items(&it["spec"]["finalizers"]);
         names
@@ -178,15 +181,25 @@ fn demand_version(target: &Target, object: &Value) -> Result<(), VerbError> {
 
 /// The version and identity a body names must be the stored ones.
 pub(super) fn check_version(
+    view: &View,
     target: &Target,
     body: &Value,
     current: &Object,
 ) -> Result<(), VerbError> {
-    check_revision(target, body, current)?;
+    check_revision(view, target, body, current)?;
     check_uid(target, body, current)
 }
 
+/// Whether a condition on this revision holds: it is the object's own, or that of its transaction.
+pub(super) fn is_at(view: &View, current: &Object, revision: Revision) -> bool {
+    current.revision == revision
+        || view
+            .stored(&current.key)
+            .is_some_and(|it| it.is_at(revision))
+}
+
 pub(super) fn check_revision(
+    view: &View,
     target: &Target,
     body: &Value,
     current: &Object,
@@ -198,7 +211,7 @@ pub(super) fn check_revision(
                 "metadata.resourceVersion: Invalid value: \"{version}\": must be a number"
             ))
         })?;
-        if wanted != current.revision.0 {
+        if !is_at(view, current, Revision(wanted)) {
             return Err(target.conflict(VerbError::MODIFIED));
         }
     }

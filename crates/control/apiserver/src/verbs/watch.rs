@@ -1,6 +1,6 @@
 //! watch: changes of a collection, from any retained revision, in order, none twice, none missing.
 
-mod resume;
+mod marked;
 
 use super::Verbs;
 use super::pin::PinnedNamespace;
@@ -11,12 +11,11 @@ use crate::limits::{BOOKMARK_PERIOD, DEFINITION_POLL, WATCH_LIFETIME};
 use crate::request::{Caller, Target, Verb, WatchOptions, WatchStart};
 use crate::selection::Selection;
 use bytes::Bytes;
-use futures::Stream;
+use futures::{Stream, TryStreamExt as _};
 use pontoon_api::Revision;
 use pontoon_objects::Catalogue;
 use pontoon_state::seeded::{self, Bug};
-use pontoon_state::{Change, Object, View, Watch, WatchEnd};
-use resume::Resumption;
+use pontoon_state::{Change, Object, Stored, View, Watch, WatchEnd};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,7 +54,7 @@ pub enum Event {
         object: Arc<Object>,
         /// The event as one line of JSON, shared with other watchers.
         line: Bytes,
-        /// Whether the watch may end behind it: no further event of its revision follows.
+        /// Whether the watch may end behind it: no further event of its transaction follows.
         whole: bool,
     },
     /// Everything up to the revision has been sent.
@@ -70,6 +69,17 @@ pub enum Event {
 /// The events of a watch. Ends without an error when its time is up.
 pub type WatchStream = Pin<Box<dyn Stream<Item = Result<Event, VerbError>> + Send>>;
 
+/// The events of a watch, each with the revision of its transaction.
+type Transactions = Pin<Box<dyn Stream<Item = Result<(Revision, Event), VerbError>> + Send>>;
+
+/// The API that a watcher uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Protocol {
+    /// Its clients do not know of transactions.
+    Rest,
+    Grpc,
+}
+
 /// A watch being served.
 struct Watcher {
     verbs: Arc<Verbs>,
@@ -79,8 +89,8 @@ struct Watcher {
     bookmarks: bool,
     source: Source,
     pinned: Option<PinnedNamespace>,
-    /// `None` for clients that know of transactions.
-    resumption: Option<Resumption>,
+    /// The revision that a REST client has named, until the first set is read.
+    resumed: Option<Revision>,
 }
 
 /// Where a watcher reads.
@@ -102,27 +112,17 @@ impl Verbs {
         target: &Target,
         options: WatchOptions,
     ) -> Result<WatchStream, VerbError> {
-        self.start_watch(caller, target, options, None).await
+        let events = self.start_watch(caller, target, options, Protocol::Grpc);
+        Ok(Box::pin(events.await?.map_ok(|(_, event)| event)))
     }
 
-    /// Starts a watch for a client of Kubernetes, which resumes from the last revision that it has seen.
-    pub(crate) async fn watch_resumable(
+    pub(crate) async fn start_watch(
         self: &Arc<Self>,
         caller: &Caller,
         target: &Target,
         options: WatchOptions,
-    ) -> Result<WatchStream, VerbError> {
-        let resumption = Some(Resumption::new(options.start));
-        self.start_watch(caller, target, options, resumption).await
-    }
-
-    async fn start_watch(
-        self: &Arc<Self>,
-        caller: &Caller,
-        target: &Target,
-        options: WatchOptions,
-        resumption: Option<Resumption>,
-    ) -> Result<WatchStream, VerbError> {
+        protocol: Protocol,
+    ) -> Result<Transactions, VerbError> {
         if !target.descriptor().verbs.contains(&Verb::Watch) {
             return Err(VerbError::MethodNotAllowed);
         }
@@ -166,7 +166,8 @@ impl Verbs {
             bookmarks: options.bookmarks,
             source: Source::Feed(watch),
             pinned,
-            resumption,
+            resumed: (protocol == Protocol::Rest && matches!(options.start, WatchStart::After(_)))
+                .then_some(after),
         };
         Ok(Box::pin(watcher.events(
             present,
@@ -182,7 +183,7 @@ impl Watcher {
         present: Option<Arc<View>>,
         mark_initial: bool,
         lifetime: Duration,
-    ) -> impl Stream<Item = Result<Event, VerbError>> + Send {
+    ) -> impl Stream<Item = Result<(Revision, Event), VerbError>> + Send {
         let end = tokio::time::Instant::now() + lifetime;
         async_stream::stream! {
             if let Some(view) = present {
@@ -195,10 +196,12 @@ impl Watcher {
                 };
                 for object in initial {
                     let line = line(EventKind::Added, &object.json);
-                    yield Ok(Event::Change { kind: EventKind::Added, object, line, whole: true });
+                    let written = view.stored(&object.key).map_or(object.revision, Stored::transaction);
+                    yield Ok((written, Event::Change { kind: EventKind::Added, object, line, whole: true }));
                 }
                 if mark_initial && self.bookmarks {
-                    yield Ok(Event::Bookmark { revision: view.revision(), initial_end: true });
+                    let revision = view.revision();
+                    yield Ok((revision, Event::Bookmark { revision, initial_end: true }));
                 }
             }
             let mut bookmark = tokio::time::interval(BOOKMARK_PERIOD);
@@ -221,25 +224,27 @@ impl Watcher {
                         continue;
                     }
                     _ = bookmark.tick(), if self.bookmarks => {
-                        yield Ok(Event::Bookmark { revision: self.quiet_until(), initial_end: false });
+                        let revision = self.quiet_until();
+                        yield Ok((revision, Event::Bookmark { revision, initial_end: false }));
                         continue;
                     }
                 };
                 match next {
                     Ok(sets) => {
                         for frames in &sets {
-                            match self.resumed(frames).await {
+                            let events = match self.resumed.take().filter(|it| frames.marked() == Some(*it)) {
+                                Some(revision) => Box::pin(self.repeated(revision)).await,
+                                None => self.of_set(frames).await,
+                            };
+                            match events {
                                 Ok(events) => for event in events {
-                                    yield Ok(event);
+                                    yield Ok((frames.revision(), event));
                                 },
                                 Err(error) => {
                                     yield Err(error);
                                     return;
                                 }
                             }
-                        }
-                        if let Some(bookmark) = self.closing_bookmark() {
-                            yield Ok(bookmark);
                         }
                         // A replay without events never waits, and would keep Raft from this thread.
                         if matches!(self.source, Source::Feed(_)) {
@@ -264,13 +269,15 @@ impl Watcher {
         loop {
             match &mut self.source {
                 Source::Feed(watch) => {
+                    let mut at = watch.revision();
                     if let Some(sets) = watch.poll()? {
-                        return Ok(sets
-                            .into_iter()
-                            .map(|set| Arc::new(Frames::new(set)))
-                            .collect());
+                        let frames = sets.into_iter().map(|set| {
+                            let previous = std::mem::replace(&mut at, set.revision);
+                            Arc::new(Frames::new(previous, set))
+                        });
+                        return Ok(frames.collect());
                     }
-                    let (replica, at) = (&self.verbs.replica, watch.revision());
+                    let replica = &self.verbs.replica;
                     match self.verbs.fanout.subscribe(replica, &self.resource, at) {
                         Some(subscription) => self.source = Source::Topic(subscription),
                         // The topic is ahead of what the feed had a moment ago: there is more by now.

@@ -3,9 +3,12 @@
 use crate::suite::grpc::{channel, manifest, with_header};
 use crate::suite::rest::{Answer, JSON, MAPS, MERGE, Rest};
 use crate::suite::stage::{Stage, deployment};
-use crate::suite::{admin, server};
+use crate::suite::{admin, server, server_on};
 use http::Method;
 use pontoon_apiserver::authenticate::administrator;
+use pontoon_fixtures::{Store as _, raise_level};
+use pontoon_state::Solo;
+use pontoon_state::level::LEVEL;
 use pontoon_wire::pontoon::v1 as wire;
 use serde_json::{Value, json};
 use wire::objects_client::ObjectsClient;
@@ -51,6 +54,58 @@ async fn a_repeated_creation_answers_with_what_was_made_also_when_it_is_gone() {
     assert_eq!(other.code, 201);
     let third = json(&rest, Method::POST, MAPS, &id(3), map("x")).await;
     assert_eq!(third.code, 409, "another request is another creation");
+}
+
+#[tokio::test]
+async fn an_id_with_other_content_is_refused_and_one_from_before_an_upgrade_is_still_known() {
+    let store = Solo::new();
+    let server = server_on(store.clone()).await;
+    let rest = Rest::new(server.clone(), admin());
+    store.commit(raise_level(11));
+    let early = json(&rest, Method::POST, MAPS, ID, map("early")).await;
+    store.commit(raise_level(LEVEL));
+    let again = json(&rest, Method::POST, MAPS, ID, map("early")).await;
+    assert_eq!((again.code, again.json()), (201, early.json()));
+
+    let (x, applied) = (
+        format!("{MAPS}/x"),
+        format!("{MAPS}/x?fieldManager=m&force=true"),
+    );
+    let object = |n: u8| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}, "data": {"n": n.to_string()}});
+    let deletion = |n: u8| json!({"gracePeriodSeconds": n});
+    let writes: [(_, &str, _, &dyn Fn(u8) -> Value); 5] = [
+        (Method::POST, MAPS, JSON, &object),
+        (Method::PUT, &x, JSON, &object),
+        (Method::PATCH, &x, MERGE, &object),
+        (
+            Method::PATCH,
+            &applied,
+            "application/apply-patch+yaml",
+            &object,
+        ),
+        (Method::DELETE, &x, JSON, &deletion),
+    ];
+    for (n, (method, path, media, body)) in (1..).zip(writes) {
+        for (sent, is_done) in [(n, true), (n + 10, false), (n, true)] {
+            let answer = send(&rest, method.clone(), path, media, &id(n), body(sent)).await;
+            let is_refused = answer.text.contains("was used for another request");
+            assert_eq!(
+                (answer.code < 300, is_refused),
+                (is_done, !is_done),
+                "{}",
+                answer.text
+            );
+        }
+    }
+    let mut objects = ObjectsClient::new(channel(server, Some(admin())));
+    for (sent, is_done) in [(1, true), (2, false), (1, true)] {
+        let request = with_header(
+            "pontoon-request-id",
+            &id(9),
+            manifest("default", &[object(sent)]),
+        );
+        assert_eq!(objects.apply(request).await.is_ok(), is_done);
+    }
 }
 
 #[tokio::test]

@@ -148,6 +148,7 @@ pub fn run_at(
     let Some(named) = named.next().transpose()? else {
         return Ok(None);
     };
+    let revision = named.revision;
     if named.author.session.is_empty() {
         let entries = vec![named];
         return Ok(Some(Run { entries }));

@@ -7,7 +7,7 @@ use pontoon_identity::Vault;
 use pontoon_state::kv::{Batch, Pair};
 use pontoon_state::{Family, Kv, KvError};
 use pontoon_storage::checkpoint::{self, SnapshotFile};
-use pontoon_storage::data_dir::FormatFile;
+use pontoon_storage::data_dir::{COMPRESSED_FORMAT, FormatFile};
 use pontoon_storage::log::Flushed;
 use pontoon_storage::{
     DataDir, Identity, Log, Manifest, OpenError, Position, Record, Resealed, Snapshot, Snapshots,
@@ -215,6 +215,10 @@ impl StateDisk for StateDirectory {
     }
 
     fn allow_compression(&self) -> Result<(), StorageError> {
+        self.format.raise_to(COMPRESSED_FORMAT)
+    }
+
+    fn allow_object_revisions(&self) -> Result<(), StorageError> {
         self.format.raise()
     }
 

@@ -1,6 +1,6 @@
 //! Applies a compaction: deletes what only old revisions need.
 
-use super::history::Step;
+use super::history::{Position, Step};
 use super::{Stage, load, meta_key};
 use crate::kv::{Batch, Family, Kv, KvError};
 use crate::limits::COMPACTION_ENTRIES;
@@ -9,13 +9,17 @@ use pontoon_types::Revision;
 
 impl<K: Kv> Stage<'_, K> {
     /// Removes the history up to `target`, and each version that a removed revision replaced. It
-    /// removes at most [`COMPACTION_ENTRIES`] entries at once, or one larger revision. Current
-    /// objects do not change. The compacted revision of the view says how far it came.
+    /// removes at most [`COMPACTION_ENTRIES`] entries at once, or one larger transaction. Current
+    /// objects do not change, and a transaction stays whole. The compacted revision of the view says how far it came.
     pub(super) fn compact(&mut self, target: Revision) -> Result<Outcome, KvError> {
-        let target = target.min(self.view.revision);
+        let mut target = target.min(self.view.revision);
         if target > self.view.compacted {
-            let until = load::history_key(target.next(), 0);
-            let (entries, more) = load::whole_revisions(
+            let span = load::span(self.kv, target)?;
+            if target < span.last {
+                target = span.previous();
+            }
+            let until = Position::start_of(target.next());
+            let (entries, more) = load::whole_transactions(
                 self.kv,
                 self.view.compacted,
                 Some(&until),
@@ -23,7 +27,7 @@ impl<K: Kv> Stage<'_, K> {
             )?;
             let mut reached = target;
             for (position, step) in &entries {
-                let revision = load::history_revision(position)?;
+                let revision = Position::decode(position)?.revision;
                 self.forget(position.to_vec(), &Step::decode(step), revision)?;
                 if more {
                     reached = revision;
@@ -78,7 +82,7 @@ impl<K: Kv> Stage<'_, K> {
 /// the object's removal is compacted. A store without such remains is not written to.
 pub(super) fn remove_remains<K: Kv>(kv: &K) -> Result<(), KvError> {
     let compacted = load::read_revision(kv, meta_key::COMPACTED)?;
-    let until = load::history_key(compacted.next(), 0);
+    let until = Position::start_of(compacted.next());
     loop {
         let entries = kv.scan(Family::History, &[], Some(&until), COMPACTION_ENTRIES)?;
         if entries.is_empty() {
@@ -87,7 +91,7 @@ pub(super) fn remove_remains<K: Kv>(kv: &K) -> Result<(), KvError> {
         let mut batch = Batch::default();
         for (position, step) in entries {
             let object_key = Step::decode(&step).key;
-            let this = load::version_key(object_key, load::history_revision(&position)?);
+            let this = load::version_key(object_key, Position::decode(&position)?.revision);
             let oldest = load::version_key(object_key, Revision(0));
             for (version, json) in kv.scan(Family::Versions, &this, Some(&oldest), usize::MAX)? {
                 if version != this || json.is_empty() {

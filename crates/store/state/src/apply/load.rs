@@ -1,7 +1,7 @@
 //! Reads the store: the current objects at the start, and the retained history.
 
-use super::history::Step;
-use super::meta_key;
+use super::history::{Position, Step};
+use super::{meta_key, version};
 use crate::change::{Change, ChangeSet};
 use crate::compression;
 use crate::digest::Digest;
@@ -12,6 +12,7 @@ use crate::limits::{LOAD_PAGE_BYTES, WATCH_BATCH, WATCH_BATCH_BYTES};
 use crate::object::{Meta, Object};
 use crate::packing::Packer;
 use crate::requests;
+use crate::span::Span;
 use crate::view::View;
 use bytes::Bytes;
 use pontoon_types::Revision;
@@ -39,49 +40,51 @@ fn split_version_key(bytes: &[u8]) -> Result<(&[u8], Revision), KvError> {
     Ok((key, Revision(!revision)))
 }
 
-/// `revision index`: the changes of a revision, in the order of its writes.
-pub(super) fn history_key(revision: Revision, index: usize) -> Vec<u8> {
-    let index = u32::try_from(index).expect("a transaction has far fewer writes");
-    [&revision.0.to_be_bytes()[..], &index.to_be_bytes()[..]].concat()
+/// The transaction that a revision after the compacted one belongs to.
+pub(super) fn span<K: Kv>(kv: &K, revision: Revision) -> Result<Span, KvError> {
+    let found = kv.scan(Family::History, &Position::start_of(revision), None, 1)?;
+    let position = found.first().map(|(key, _)| Position::decode(key));
+    let span = position.transpose()?.map(Position::span);
+    Ok((span.filter(|span| span.first <= revision)).unwrap_or(Span::single(revision)))
 }
 
-pub(super) fn history_revision(bytes: &[u8]) -> Result<Revision, KvError> {
-    let revision = bytes.get(..8).and_then(|bytes| bytes.try_into().ok());
-    revision
-        .map(|bytes| Revision(u64::from_be_bytes(bytes)))
-        .ok_or_else(|| KvError::Corrupt("history key".into()))
-}
-
-/// The first entries of the history after a revision, and before the key `until`. It gives whole
-/// revisions only: as many as fit in `page` entries, or else one, however large it is. The flag
-/// says whether more may follow.
-pub(super) fn whole_revisions<K: Kv>(
+/// The first entries of the history after a revision, and before the key `until`. It ends with a
+/// transaction: with the last that fits in `page` entries, or else the first, however large it is. The
+/// flag says whether more may follow.
+pub(super) fn whole_transactions<K: Kv>(
     kv: &K,
     after: Revision,
     until: Option<&[u8]>,
     page: usize,
 ) -> Result<(Vec<Pair>, bool), KvError> {
-    let mut entries = kv.scan(Family::History, &history_key(after.next(), 0), until, page)?;
+    let start = Position::start_of(after.next());
+    let mut entries = kv.scan(Family::History, &start, until, page)?;
     let Some((last, _)) = entries.last().filter(|_| entries.len() == page) else {
         return Ok((entries, false));
     };
-    let last = history_revision(last)?;
-    let (start, end) = (history_key(last, 0), history_key(last.next(), 0));
-    match entries.partition_point(|(position, _)| position[..] < start[..]) {
-        0 => entries = kv.scan(Family::History, &start, Some(&end), usize::MAX)?,
+    let last = Position::decode(last)?.transaction();
+    let is_earlier = |key: &[u8]| Position::decode(key).is_ok_and(|it| it.transaction() < last);
+    match entries.partition_point(|(key, _)| is_earlier(key)) {
+        0 => {
+            let end = Position::start_of(last.next());
+            entries = kv.scan(Family::History, &start, Some(&end), usize::MAX)?;
+        }
         before => entries.truncate(before),
     }
     Ok((entries, true))
 }
 
 pub(super) fn read_revision<K: Kv>(kv: &K, key: &[u8]) -> Result<Revision, KvError> {
-    match kv.get(Family::Meta, key)? {
-        None => Ok(Revision(0)),
-        Some(bytes) => history_revision(&bytes),
-    }
+    let Some(bytes) = kv.get(Family::Meta, key)? else {
+        return Ok(Revision(0));
+    };
+    let bytes = bytes.first_chunk();
+    let bytes = bytes.ok_or_else(|| KvError::Corrupt("a stored revision".into()))?;
+    Ok(Revision(u64::from_be_bytes(*bytes)))
 }
 
-fn object(key: &[u8], revision: Revision, mut json: Bytes) -> Result<Object, KvError> {
+fn object(key: &[u8], revision: Revision, value: Bytes) -> Result<Object, KvError> {
+    let (_, mut json) = version::decode(value);
     let key = Key::decode(key).ok_or_else(|| KvError::Corrupt(format!("object key {key:?}")))?;
     if compression::is_compressed(&json) {
         json = compression::decompress(&json)
@@ -123,7 +126,10 @@ pub(super) fn view<K: Kv>(kv: &K, packer: &mut Packer) -> Result<View, KvError> 
                         .as_deref()
                         .filter(|it| it.meta.owners == object.meta.owners);
                     view.share_texts(&mut object, sibling);
-                    packer.load(&mut view, previous.insert(Arc::new(object)), &json);
+                    let object = previous.insert(Arc::new(object));
+                    let (ahead, json) = version::decode(json);
+                    packer.load(&mut view, object, &json);
+                    view.set_ahead(&object.key, ahead);
                 }
             }
             version[..].clone_into(&mut from);
@@ -153,22 +159,23 @@ fn check_digest<K: Kv>(kv: &K, view: &View) -> Result<(), KvError> {
     }
 }
 
-/// Checks that the history is complete: each retained revision has a change, and each change has a
+/// Checks that the history is complete: no retained change is missing, and each change has a
 /// version. The digest covers only the current objects. A storage engine that lost a table may open
 /// without an error.
 fn check_past<K: Kv>(kv: &K, view: &View, versions: usize) -> Result<(), KvError> {
-    let mut from = history_key(view.compacted.next(), 0);
-    let (mut reached, mut changes) = (view.compacted, 0);
+    let mut from = Position::start_of(view.compacted.next());
+    let (mut last, mut changes) = (Position::new(Span::single(view.compacted), 0), 0);
     loop {
         let page = kv.scan(Family::History, &from, None, PAGE)?;
         for (position, _) in &page {
-            let revision = history_revision(position)?;
-            if revision != reached && revision != reached.next() {
+            let position = Position::decode(position)?;
+            if !position.follows(last) {
                 return Err(KvError::Corrupt(format!(
-                    "the changes behind revision {reached} are gone, up to {revision}"
+                    "the changes behind revision {} are gone, up to {}",
+                    last.revision, position.revision
                 )));
             }
-            reached = revision;
+            last = position;
             changes += 1;
         }
         match page.last() {
@@ -176,6 +183,7 @@ fn check_past<K: Kv>(kv: &K, view: &View, versions: usize) -> Result<(), KvError
             _ => break,
         }
     }
+    let reached = last.revision;
     if reached == view.revision && changes == versions {
         return Ok(());
     }
@@ -218,6 +226,12 @@ pub trait History: Send + Sync {
     #[doc(hidden)]
     fn batch_after(&self, after: Revision) -> Result<Vec<Arc<ChangeSet>>, PastError> {
         self.changes_after(after, WATCH_BATCH)
+    }
+
+    /// The transaction that a revision belongs to. The replica must have reached the revision.
+    #[doc(hidden)]
+    fn span(&self, revision: Revision) -> Result<Span, PastError> {
+        Ok(Span::single(revision))
     }
 
     /// The objects of a resource at `revision`, after the key `after`, at most `limit`.
@@ -286,6 +300,11 @@ impl<K: Kv> Past<K> {
             .transpose()
     }
 
+    /// The revision of the whole transaction whose state a read at `revision` shows.
+    fn state_at(&self, revision: Revision) -> Result<Revision, KvError> {
+        Ok(span(self.kv.as_ref(), revision)?.state_at(revision))
+    }
+
     /// It ends with the set that reaches `limit` or `bytes`.
     fn changes_within(
         &self,
@@ -293,18 +312,19 @@ impl<K: Kv> Past<K> {
         limit: usize,
         mut bytes: usize,
     ) -> Result<Vec<Arc<ChangeSet>>, PastError> {
-        let (entries, _) = whole_revisions(self.kv.as_ref(), after, None, PAGE)?;
+        let (entries, _) = whole_transactions(self.kv.as_ref(), after, None, PAGE)?;
         let mut sets: Vec<ChangeSet> = Vec::new();
         for (position, step) in entries {
             let Step { key, effect } = Step::decode(&step);
-            let revision = history_revision(&position)?;
-            if sets.last().is_none_or(|set| set.revision != revision) {
+            let position = Position::decode(&position)?;
+            let (revision, transaction) = (position.revision, position.transaction());
+            if sets.last().is_none_or(|set| set.revision != transaction) {
                 bytes = bytes.saturating_sub(sets.last().map_or(0, ChangeSet::weight));
                 if sets.len() == limit || bytes == 0 {
                     break;
                 }
                 sets.push(ChangeSet {
-                    revision,
+                    revision: transaction,
                     changes: Vec::new(),
                     trace: "".into(),
                 });
@@ -333,7 +353,13 @@ impl<K: Kv> History for Past<K> {
         after: Revision,
         limit: usize,
     ) -> Result<Vec<Arc<ChangeSet>>, PastError> {
-        self.changes_within(after, limit, usize::MAX)
+        self.changes_within(self.span(after)?.watch_from(after), limit, usize::MAX)
+    }
+
+    fn span(&self, revision: Revision) -> Result<Span, PastError> {
+        let span = span(self.kv.as_ref(), revision)?;
+        self.still_there(revision)?;
+        Ok(span)
     }
 
     fn batch_after(&self, after: Revision) -> Result<Vec<Arc<ChangeSet>>, PastError> {
@@ -348,6 +374,7 @@ impl<K: Kv> History for Past<K> {
         limit: usize,
         revision: Revision,
     ) -> Result<Vec<Arc<Object>>, PastError> {
+        let revision = self.state_at(revision)?;
         let prefix = match namespace {
             Some(namespace) => [resource.as_bytes(), &[0], namespace.as_bytes(), &[0]].concat(),
             None => [resource.as_bytes(), &[0]].concat(),
@@ -377,6 +404,7 @@ impl<K: Kv> History for Past<K> {
     }
 
     fn get_at(&self, key: &Key, revision: Revision) -> Result<Option<Arc<Object>>, PastError> {
+        let revision = self.state_at(revision)?;
         let found = self.version_at(&key.encode(), revision)?;
         self.still_there(revision)?;
         Ok(found)

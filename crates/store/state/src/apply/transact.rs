@@ -1,7 +1,7 @@
 //! Applying a transaction.
 
-use super::history::Step;
-use super::{Stage, load};
+use super::history::{Position, Step};
+use super::{Stage, load, version};
 use crate::change::{Change, ChangeSet};
 use crate::command::{Precondition, Transaction, Write};
 use crate::compression;
@@ -16,10 +16,12 @@ use crate::object::{Meta, Object};
 use crate::outcome::{Outcome, Refusal};
 use crate::requests::{self, Done, RequestTag};
 use crate::seeded::{self, Bug};
+use crate::span::Span;
 use crate::tally;
 use crate::view::View;
 use pontoon_types::{Revision, Term};
 use smallvec::SmallVec;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -29,16 +31,16 @@ type PerWrite<T> = SmallVec<[T; 4]>;
 impl<K: Kv> Stage<'_, K> {
     pub(super) fn transact(&mut self, transaction: &Transaction, term: Term) -> Outcome {
         let checked = check(&self.view, transaction, term);
-        let (planned, note) = match checked.and_then(|()| plan(&self.view, transaction)) {
+        let (planned, span, note) = match checked.and_then(|()| plan(&self.view, transaction)) {
             Ok(planned) => planned,
             Err(refusal) => return Outcome::Refused(refusal),
         };
-        // The level is read for each transaction: replicas cut the log into different batches.
         let marks = planned.len() > 1 + usize::from(note.is_some())
+            && span.first == span.last
             && !self.is_fork
             && level::is_reached(&self.view, level::MARKERS);
         let place = self.changes.len();
-        let outcome = self.commit(planned, note, transaction);
+        let outcome = self.commit(planned, span, note, transaction);
         if marks && (self.changes.get(place)).is_some_and(|set| marker::is_needed(set)) {
             self.transact(&marker::after(self.view.revision), term);
         }
@@ -48,6 +50,7 @@ impl<K: Kv> Stage<'_, K> {
     fn commit(
         &mut self,
         planned: PerWrite<Planned>,
+        span: Span,
         note: Option<Note>,
         transaction: &Transaction,
     ) -> Outcome {
@@ -64,7 +67,7 @@ impl<K: Kv> Stage<'_, K> {
                 objects,
             };
         }
-        let revision = self.view.revision.next();
+        let revision = span.last;
         self.view.revision = revision;
         if let Some(request) = transaction.request {
             self.remember(request, revision);
@@ -93,7 +96,7 @@ impl<K: Kv> Stage<'_, K> {
             };
             places.push(change.as_ref().map(|_| changes.len()));
             if let Some(change) = change {
-                self.record(revision, changes.len(), &change);
+                self.record(Position::new(span, changes.len()), &change);
                 changes.push(change);
             }
             objects.push(planned.object());
@@ -104,7 +107,7 @@ impl<K: Kv> Stage<'_, K> {
             let noted: PerWrite<&Change> = noted.collect();
             if !noted.is_empty() {
                 self.ledger
-                    .record(&mut self.batch, &self.view, note, &noted);
+                    .record(&mut self.batch, (span.first, &self.view), note, &noted);
             }
         }
         self.digests.push((revision, self.view.digest()));
@@ -123,20 +126,22 @@ impl<K: Kv> Stage<'_, K> {
         self.forgotten.extend(forgotten.map(|(_, old)| old.place));
     }
 
-    fn record(&mut self, revision: Revision, index: usize, change: &Change) {
+    fn record(&mut self, position: Position, change: &Change) {
         let key = change.object().key.joined();
         let json = change.after.as_ref().map(|object| {
             let suits = self.compresses && compression::suits(&object.key, &object.json);
             let compressed = suits.then(|| compression::compress(&object.json));
-            compressed.flatten().unwrap_or_else(|| object.json.clone())
+            self.view.set_ahead(&object.key, position.ahead);
+            let json = compressed.flatten().unwrap_or_else(|| object.json.clone());
+            version::encode(position.ahead, json)
         });
-        let version = load::version_key(&key, revision);
+        let version = load::version_key(&key, position.revision);
         (self.batch).put(Family::Versions, version, json.unwrap_or_default());
         let step = match self.compresses {
             true => Step::encode(&key, change),
             false => key.to_vec(),
         };
-        (self.batch).put(Family::History, load::history_key(revision, index), step);
+        (self.batch).put(Family::History, position.encode(), step);
     }
 }
 
@@ -180,9 +185,7 @@ fn check(view: &View, transaction: &Transaction, term: Term) -> Result<(), Refus
             Precondition::Absent(_) => found.is_none(),
             Precondition::Live(_) => found.is_some_and(|object| !object.meta().deleting),
             Precondition::Uid(_, uid) => found.is_some_and(|object| object.meta().uid == *uid),
-            Precondition::Revision(_, revision) => {
-                found.is_some_and(|object| object.revision() == *revision)
-            }
+            Precondition::Revision(_, revision) => found.is_some_and(|it| it.is_at(*revision)),
         };
         if !holds {
             let key = precondition.key().clone();
@@ -224,13 +227,12 @@ fn check_size(view: &View, transaction: &Transaction) -> Result<(), Refusal> {
 fn plan(
     view: &View,
     transaction: &Transaction,
-) -> Result<(PerWrite<Planned>, Option<Note>), Refusal> {
+) -> Result<(PerWrite<Planned>, Span, Option<Note>), Refusal> {
     let note = Note::among(&transaction.writes)
         .map_err(|error| Refusal::Malformed(format!("the note for the journal: {error}")))?;
     let writes = &transaction.writes[..transaction.writes.len() - usize::from(note.is_some())];
     let mut touched = BTreeSet::new();
-    let revision = view.revision.next();
-    let mut planned = PerWrite::<Planned>::with_capacity(transaction.writes.len());
+    let mut compared = PerWrite::<Compared<'_>>::with_capacity(writes.len());
     for write in writes {
         if !write.key().is_well_formed() {
             return Err(Refusal::Malformed(format!(
@@ -245,39 +247,83 @@ fn plan(
                 write.key()
             )));
         }
+        compared.push(compare(view, write, transaction.preconditions.len())?);
+    }
+    let changes = compared.iter().filter(|it| it.is_change()).count();
+    // The level is read for each transaction: replicas cut the log into different batches.
+    let span = match changes > 1 && level::is_reached(view, level::OBJECT_REVISIONS) {
+        true => Span::after(view.revision, changes),
+        false => Span::single(view.revision.next()),
+    };
+    let mut planned = PerWrite::<Planned>::with_capacity(transaction.writes.len());
+    let mut index = 0;
+    for write in compared {
+        let revision = span.revision_of(index);
+        index += usize::from(write.is_change());
         planned.push(match write {
-            Write::Put(key, encoded) => plan_put(view, key, encoded, revision)?,
-            Write::Add(key, additions) => {
-                let found = view.get(key);
-                let sum = found.and_then(|found| tally::add(&found.json, additions));
-                let sum = sum.ok_or_else(|| Refusal::Precondition {
-                    index: transaction.preconditions.len(),
-                    key: key.clone(),
-                    found: found.cloned(),
-                })?;
-                plan_put(view, key, &sum, revision)?
+            Compared::Planned(planned) => planned,
+            Compared::Differs(key, encoded, present) => {
+                plan_put(view, key, &encoded, present, revision)?
             }
-            Write::Delete(key) => match view.get(key) {
-                Some(object) => Planned::Delete(object.clone()),
-                None => Planned::Unchanged(None),
-            },
         });
     }
     planned.extend(note.as_ref().map(|_| Planned::Unchanged(None)));
-    Ok((planned, note))
+    Ok((planned, span, note))
+}
+
+/// A write beside what is stored. An object gets its revision only when all changes are counted.
+enum Compared<'a> {
+    Planned(Planned),
+    Differs(&'a Key, Cow<'a, Encoded>, Option<&'a Arc<Object>>),
+}
+
+impl Compared<'_> {
+    const fn is_change(&self) -> bool {
+        !matches!(self, Self::Planned(Planned::Unchanged(_)))
+    }
+}
+
+/// A tally that refuses does so as the precondition with the index `preconditions`.
+fn compare<'a>(
+    view: &'a View,
+    write: &'a Write,
+    preconditions: usize,
+) -> Result<Compared<'a>, Refusal> {
+    let key = write.key();
+    let present = view.get(key);
+    let encoded = match write {
+        Write::Put(_, encoded) => Cow::Borrowed(encoded),
+        Write::Add(_, additions) => {
+            let sum = present.and_then(|found| tally::add(&found.json, additions));
+            Cow::Owned(sum.ok_or_else(|| Refusal::Precondition {
+                index: preconditions,
+                key: key.clone(),
+                found: present.cloned(),
+            })?)
+        }
+        Write::Delete(_) => {
+            let removal = present.cloned().map(Planned::Delete);
+            return Ok(Compared::Planned(
+                removal.unwrap_or(Planned::Unchanged(None)),
+            ));
+        }
+    };
+    Ok(match present {
+        Some(it) if is_stored(&encoded, it.revision, &it.json) => {
+            Compared::Planned(Planned::Unchanged(Some(it.clone())))
+        }
+        _ => Compared::Differs(key, encoded, present),
+    })
 }
 
 fn plan_put(
     view: &View,
     key: &Key,
     encoded: &Encoded,
+    present: Option<&Arc<Object>>,
     revision: Revision,
 ) -> Result<Planned, Refusal> {
     let malformed = |detail: String| Refusal::Malformed(format!("{key}: {detail}"));
-    let present = view.get(key);
-    if let Some(present) = present.filter(|it| is_stored(encoded, it.revision, &it.json)) {
-        return Ok(Planned::Unchanged(Some(present.clone())));
-    }
     let json = with_revision(&encoded.json, encoded.splice, revision)
         .ok_or_else(|| malformed("the revision's place is outside the object".into()))?;
     let meta = Meta::read(&key.resource, &json).map_err(|error| malformed(error.to_string()))?;

@@ -13,6 +13,7 @@ use crate::limits::{
 use crate::object::Object;
 use crate::view::View;
 use bytes::Bytes;
+use pontoon_types::Revision;
 use prost::Message as _;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,8 +61,15 @@ impl Ledger {
         Ok(ledger)
     }
 
-    /// Records the changes that a note names. `view` is the one after them.
-    pub(crate) fn record(&mut self, batch: &mut Batch, view: &View, note: Note, made: &[&Change]) {
+    /// Records the changes that a note names. Their transaction began at `first`, and `view` is the one
+    /// after it.
+    pub(crate) fn record(
+        &mut self,
+        batch: &mut Batch,
+        (first, view): (Revision, &View),
+        note: Note,
+        made: &[&Change],
+    ) {
         let (revision, time) = (view.revision.0, note.author.time);
         let id = self.open_segment(&note, revision);
         let segment = self.segments.get_mut(&id).expect("it was just opened");
@@ -90,6 +98,7 @@ impl Ledger {
             author,
             items,
             is_partial: note.is_partial,
+            behind: revision - first.0,
         };
         let key = entry_key(id, writing.segment.entries);
         writing.put(key, entry.encode_to_vec().into());

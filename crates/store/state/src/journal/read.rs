@@ -4,6 +4,7 @@ use super::stored::{self, Segment, body_key, entry_key};
 use super::{Action, Author, Extent};
 use crate::key::Key;
 use crate::kv::{Family, Kv, KvError, MemKv};
+use crate::limits::TRANSACTION_WRITES;
 use bytes::Bytes;
 use pontoon_types::Revision;
 use std::collections::BTreeMap;
@@ -20,6 +21,9 @@ pub struct Journal(Arc<dyn Kv>);
 pub struct Entry {
     /// The revision of the transaction.
     pub revision: Revision,
+    /// The revision of the transaction's first change.
+    #[doc(hidden)]
+    pub first: Revision,
     /// Who made it.
     pub author: Author,
     /// Its objects, then those that go with them.
@@ -98,13 +102,14 @@ impl Journal {
         Ok(segments.iter().any(|segment| segment.last_time < before))
     }
 
-    /// The entries of these revisions. The last one must not be newer than a published view.
+    /// The entries of the transactions that took any of these revisions. The last one must not be newer than a published view.
     ///
     /// # Errors
     /// [`KvError`] when the store cannot be read.
     pub fn entries(&self, revisions: RangeInclusive<Revision>) -> Result<Entries, KvError> {
         let mut segments = stored::segments(&*self.0)?;
-        segments.retain(|it| it.id <= revisions.end().0 && it.last_revision >= revisions.start().0);
+        let end = revisions.end().0.saturating_add(TRANSACTION_WRITES as u64);
+        segments.retain(|it| it.id <= end && it.last_revision >= revisions.start().0);
         segments.sort_by_key(|segment| segment.last_revision);
         Ok(Entries {
             journal: self.clone(),
@@ -142,12 +147,17 @@ impl Entries {
         for (_, value) in kv.scan(Family::Meta, &from, Some(&until), usize::MAX)? {
             let entry: stored::Entry = stored::decode(value)?;
             let revision = Revision(entry.revision);
-            if !self.revisions.contains(&revision) {
+            let first = Revision(entry.revision.saturating_sub(entry.behind));
+            if self.revisions.is_empty()
+                || revision < *self.revisions.start()
+                || first > *self.revisions.end()
+            {
                 continue;
             }
             let items = entry.items.into_iter().map(|it| item(segment.id, it));
             let entry = Entry {
                 revision,
+                first,
                 author: Author {
                     user: segment.user.clone(),
                     tool: segment.tool.clone(),

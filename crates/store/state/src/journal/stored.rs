@@ -46,6 +46,9 @@ pub(super) struct Entry {
     pub items: Vec<Item>,
     #[prost(bool, tag = "4")]
     pub is_partial: bool,
+    /// The distance from the revision of the transaction's first change to `revision`.
+    #[prost(uint64, tag = "5")]
+    pub behind: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -206,7 +206,12 @@ fn delete_large(kv: &MemKv, ledger: &mut Ledger, revision: u64, note: Note, coun
         revision,
         ..View::default()
     };
-    ledger.record(&mut batch, &view, note, &vec![&change; count]);
+    ledger.record(
+        &mut batch,
+        (view.revision, &view),
+        note,
+        &vec![&change; count],
+    );
     ledger.save(&mut batch);
     kv.write(batch).unwrap();
 }

@@ -5,6 +5,7 @@ mod compression;
 mod large_transactions;
 mod machine;
 mod markers;
+mod object_revisions;
 mod restore;
 mod starts;
 mod store;

@@ -4,7 +4,6 @@ use crate::store::{Store, transact};
 use pontoon_fixtures::raise_level;
 use pontoon_state::apply::History as _;
 use pontoon_state::internal::marker::marked;
-use pontoon_state::level::LEVEL;
 use pontoon_state::{Key, Machine, Transaction, encode};
 use pontoon_types::Revision;
 use serde_json::json;
@@ -25,7 +24,7 @@ fn markers_follow_several_changes_of_a_resource_however_the_log_is_batched() {
         put([("pods", "a"), ("pods", "b")]),
         raise_level(9),
         put([("pods", "c"), ("pods", "d")]),
-        raise_level(LEVEL),
+        raise_level(11),
         put([("pods", "e"), ("pods", "f")]),
         // No watch gets two events of these.
         put([("pods", "g"), ("services", "g")]),

@@ -109,7 +109,7 @@ impl Reader {
             for item in entry.items.iter().filter(|it| it.key.is::<Namespace>()) {
                 let start = match self.view.get(&item.key) {
                     Some(present) if *present.meta.uid != *item.uid => Start::After(entry.revision),
-                    Some(_) if item.action == Action::Created => Start::At(entry.revision),
+                    Some(_) if item.action == Action::Created => Start::At(entry.first),
                     _ => continue,
                 };
                 starts.entry(item.key.name.clone()).or_insert(start);

@@ -9,12 +9,13 @@ use crate::error::{VerbError, status_error};
 use crate::limits::{HISTORY_ANSWER_BYTES, HISTORY_OBJECTS_LISTED, UNDO_ATTEMPTS, UNDO_WAIT};
 use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb};
+use crate::verbs::repeat::Tag;
 use k8s_openapi::api::core::v1::ConfigMap;
 use pontoon_objects::history::{Conflicts, Deed, Outcome, Reversal, Step, Undo};
 use pontoon_objects::internal::{Difference, latest_runs};
 use pontoon_objects::{Catalogue, Request};
 use pontoon_state::journal::{Action, Item, Journal};
-use pontoon_state::{Key, Refusal, RequestTag, Stored, Transaction, View};
+use pontoon_state::{Key, Refusal, Stored, Transaction, View};
 use pontoon_types::internal::ACKNOWLEDGED;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use serde_json::Value;
@@ -43,7 +44,10 @@ impl Verbs {
         asked: &wire::UndoRequest,
     ) -> Result<(wire::UndoResponse, Option<Forecast>), VerbError> {
         let conflicts = conflicts(asked)?;
-        let tag = caller.tag_of("undo", []).filter(|_| !asked.dry_run);
+        let content = caller.content(&(asked.revision, &asked.namespace, asked.conflicts));
+        let tag = caller
+            .tag_of("undo", [], content)
+            .filter(|_| !asked.dry_run);
         let turn = self.history.turns.acquire().await;
         let (view, sent) = (self.view_with_history().await?, asked.clone());
         let mut undo = self
@@ -51,7 +55,7 @@ impl Verbs {
             .await?;
         for _ in 0..UNDO_ATTEMPTS {
             let view = self.view_with_history().await?;
-            if let Some(done) = tag.and_then(|tag| view.done(&tag.id)) {
+            if let Some(done) = tag.map(|tag| tag.done(&view)).transpose()?.flatten() {
                 // An earlier copy of the request did it. The next call finds what is left.
                 let answer = wire::UndoResponse {
                     revision: done.revision.0,
@@ -102,7 +106,7 @@ impl Verbs {
         caller: &Caller,
         view: &View,
         (undo, steps): (&Undo, &[Step]),
-        (asked, tag): (&wire::UndoRequest, Option<RequestTag>),
+        (asked, tag): (&wire::UndoRequest, Option<Tag>),
     ) -> Result<Plan, VerbError> {
         let permit = |verb, target: &Target| self.authorize(caller, verb, target);
         let mut reversal = Reversal::new(undo, view, steps, &permit)?;
@@ -147,7 +151,7 @@ impl Verbs {
         &self,
         caller: &Caller,
         undo: &Undo,
-        tag: Option<RequestTag>,
+        tag: Option<Tag>,
         dry_run: bool,
     ) -> Request {
         let mut request = self.request(caller, Verb::Update, tag, dry_run);
