@@ -314,7 +314,7 @@ impl Proxy {
 
 async fn dial(host: String, port: u16, tls: Option<TlsConnector>) -> io::Result<Socket> {
     let stream = TcpStream::connect((host.as_str(), port)).await?;
-    stream.set_nodelay(true)?;
+    pontoon_identity::internal::send_promptly(&stream)?;
     let Some(tls) = tls else {
         return Ok(Either::Left(stream));
     };

@@ -3,4 +3,5 @@
 pub use crate::expiry::expiry_warning;
 pub use crate::flow_control::{FlowControl, LocalWork, ProcessorShare};
 pub use crate::key_proof::KeyProof;
+pub use crate::prompt::send_promptly;
 pub use crate::tls::nodes::{NODE_PROTOCOL, node_client};

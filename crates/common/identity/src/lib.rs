@@ -45,6 +45,7 @@ pub mod limits;
 pub mod peer;
 pub mod pem;
 pub mod places;
+mod prompt;
 pub mod refusal;
 pub mod revocation;
 pub mod roots;

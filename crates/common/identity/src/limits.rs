@@ -38,3 +38,6 @@ pub const KEY_FILE_BYTES: u64 = 4_096;
 
 /// Bytes of a service account's token: a common one has one thousand, and a request's headers have room for 64 KiB.
 pub const ACCOUNT_TOKEN_BYTES: usize = 16 << 10;
+
+/// What a socket takes beyond the bytes that are on the wire: a quarter of a second at 1 Mbit/s.
+pub(crate) const UNSENT_BYTES: u32 = 32 << 10;

@@ -301,7 +301,7 @@ async fn handshake(
     Option<CertificateSummary>,
 )> {
     // Answers are written whole: waiting for more bytes to fill a packet only costs time.
-    let _ = stream.set_nodelay(true);
+    let _ = pontoon_identity::internal::send_promptly(&stream);
     let handshake = tls.handshake();
     let accept = TlsAcceptor::from(handshake.config.clone())
         .accept(stream)

@@ -1,5 +1,6 @@
 //! How replicas reach each other: connections that carry bytes. TCP, or what a simulation puts in its place.
 
+use pontoon_identity::internal::send_promptly;
 use std::fmt::Debug;
 use std::io;
 use std::pin::Pin;
@@ -41,7 +42,7 @@ pub struct Tcp;
 impl Dialer for Tcp {
     async fn dial(&self, address: &str) -> io::Result<Stream> {
         let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
+        send_promptly(&stream)?;
         Ok(Box::pin(stream))
     }
 }
@@ -50,7 +51,7 @@ impl Dialer for Tcp {
 impl Acceptor for TcpListener {
     async fn accept(&mut self) -> io::Result<(Stream, String)> {
         let (stream, address) = Self::accept(self).await?;
-        stream.set_nodelay(true)?;
+        send_promptly(&stream)?;
         Ok((Box::pin(stream), address.to_string()))
     }
 }
