@@ -2,7 +2,9 @@
 
 use crate::agreement::{self, Agreement};
 use crate::batcher::Batcher;
+use crate::commits::Backlog;
 use crate::config::Config;
+use crate::copies::Copies;
 use crate::disk::{Disk, RaftLog, StateDisk};
 use crate::fit::fit;
 use crate::forward::{self, Parcel};
@@ -86,6 +88,8 @@ impl OpenError {
 pub struct Consensus {
     pub(crate) raft: Raft,
     pub(crate) batcher: Batcher,
+    pub(crate) copies: Copies,
+    pub(crate) backlog: Backlog,
     pub(crate) feed: Arc<Feed>,
     pub(crate) applied: AppliedView,
     pub(crate) peers: Arc<Peers>,
@@ -221,6 +225,8 @@ impl Consensus {
         let (batcher, batching) = Batcher::new(&raft);
         let consensus = Arc::new(Self {
             raft,
+            copies: Copies::new(batcher.clone(), feed.clone()),
+            backlog: Backlog::default(),
             batcher,
             feed,
             applied,
@@ -300,7 +306,7 @@ impl Consensus {
     pub fn service(&self) -> Service {
         Service {
             raft: self.raft.clone(),
-            batcher: self.batcher.clone(),
+            copies: self.copies.clone(),
             peers: self.peers.clone(),
             state: self.store.clone(),
             space: Arc::downgrade(&self.space),

@@ -5,8 +5,9 @@
 //! the leadership it is meant for is over was certainly not done.
 
 use crate::consensus::Consensus;
-use crate::limits::{APPEND_BYTES, FORWARD_PROPOSALS, FORWARDS, PROPOSE_DEADLINE};
+use crate::limits::{APPEND_BYTES, FORWARD_PROPOSALS, FORWARDS, PROPOSE_DEADLINE, SLOW_WAIT};
 use crate::messages::{Answer, Propose, Request};
+use crate::peers::Lane;
 use crate::propose::AskError;
 use crate::types::Proposal;
 use futures::future::BoxFuture;
@@ -126,16 +127,30 @@ fn load(waiting: &mut VecDeque<Parcel>, to: Destination) -> Vec<Parcel> {
 }
 
 /// Asks the leader, and tells each what it answered.
-async fn deliver(replica: Arc<Consensus>, to: Destination, load: Vec<Parcel>) {
+async fn deliver(replica: Arc<Consensus>, to: Destination, mut load: Vec<Parcel>) {
     let (leader, term) = to;
     let proposals = load.iter().map(|parcel| (&parcel.proposal).into());
     let request = Request::Propose(Propose {
         proposals: proposals.collect(),
         term,
     });
-    let answered = replica
-        .ask(leader, request, Instant::now() + PROPOSE_DEADLINE)
-        .await;
+    let lane = Lane::of_request(request.encoded_len());
+    let overdue = Instant::now() + PROPOSE_DEADLINE;
+    // Each proposer waits while bytes move, and the call lasts while one of them waits.
+    let abandoned = async {
+        tokio::time::sleep_until(overdue).await;
+        for parcel in &mut load {
+            parcel.answer.closed().await;
+        }
+    };
+    let answered = tokio::select! {
+        biased;
+        answered = replica.ask(leader, request, overdue + SLOW_WAIT) => answered,
+        () = abandoned => {
+            replica.peers.forget(leader, lane);
+            return;
+        }
+    };
     let mut answers = each(answered, load.len()).into_iter();
     for parcel in load {
         let missing = || Err(AskError::Lost("the leader answered for others only".into()));

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// How long a proposal is retried while there is no leader, and its outcome waited for. Longer
-/// than several elections, shorter than a client's patience (kubectl's request default is 30 s).
+/// How long a proposal is retried while there is no leader, and its outcome waited for while no bytes
+/// move. Longer than several elections, shorter than a client's patience (kubectl's request default is 30 s).
 pub const PROPOSE_DEADLINE: Duration = Duration::from_secs(10);
 
 /// How long a linearizable read is retried.
@@ -77,8 +77,8 @@ pub(crate) const START_PROBES: Duration = Duration::from_secs(1);
 /// owner may be unable to win.
 pub(crate) const LONGEST_LOG_KEPT: Duration = Duration::from_secs(3);
 
-/// How long a voter may lag and apply nothing before it is unhealthy: longer than an election and
-/// several slow syncs.
+/// How long a voter may lag and apply nothing, or a leader commit nothing, before it is unhealthy:
+/// longer than an election and several slow syncs.
 pub(crate) const STALL: Duration = Duration::from_secs(10);
 
 /// Answers of a member that its round trip is taken from: with three, one fast answer among slow
@@ -98,6 +98,13 @@ pub const APPEND_STALL: Duration = Duration::from_millis(2_000);
 
 /// How long a transfer that has moved may stand still: TCP repeats a lost packet several times in it.
 pub(crate) const TRANSFER_STALL: Duration = Duration::from_secs(10);
+
+/// How much longer a request waits while bytes move. At 1 Mbit/s, the largest transaction reaches the
+/// leader and then its four followers in six minutes.
+pub(crate) const SLOW_WAIT: Duration = Duration::from_mins(10);
+
+/// From this size on, a request could hold up a ping: [`FORWARDS`] of them take a second at 1 Mbit/s.
+pub(crate) const LARGE_REQUEST_BYTES: usize = 16 << 10;
 
 /// The smallest frame that counts as part of a transfer. Heartbeats and probes are far smaller.
 pub(crate) const BULK_FRAME_BYTES: usize = 1 << 10;
@@ -138,7 +145,7 @@ pub const SNAPSHOT_FRAMES: usize = 2;
 pub const WAITING_PROPOSALS: usize = 65_536;
 
 /// Connections of replicas that may be accepted and not yet served at once. A cluster has five
-/// servers with five connections each.
+/// servers with six connections each.
 pub const ACCEPTING: usize = 32;
 
 /// Connections that may be in their handshake at once. One more pushes out the oldest of the address

@@ -48,6 +48,9 @@ pub const NO_MAJORITY: &str = "pontoon_consensus_no_majority";
 /// Times that this replica handed over leadership since its disk was full or slow.
 pub const STEPPED_ASIDE: &str = "pontoon_consensus_stepped_aside_total";
 
+/// How long the leader's oldest entry that is not applied has waited, since the last one was.
+pub(crate) const COMMIT_WAIT_SECONDS: &str = "pontoon_consensus_commit_wait_seconds";
+
 /// The series that every successful proposal updates, looked up once.
 pub(crate) struct ProposalMetrics {
     pub seconds: Histogram,
@@ -112,6 +115,11 @@ pub fn describe() {
         APPLIED_INDEX,
         Unit::Count,
         "Index of the last log entry applied"
+    );
+    describe_gauge!(
+        COMMIT_WAIT_SECONDS,
+        Unit::Seconds,
+        "How long this leader has committed nothing while log entries wait"
     );
     describe_gauge!(TERM, Unit::Count, "The present Raft term");
     describe_gauge!(

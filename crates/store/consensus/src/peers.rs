@@ -2,7 +2,8 @@
 
 use crate::arrivals::Arrivals;
 use crate::limits::{
-    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FIRST_CONNECT_TIMEOUT, KEEPALIVE, STREAM_WINDOW_BYTES,
+    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FIRST_CONNECT_TIMEOUT, KEEPALIVE,
+    LARGE_REQUEST_BYTES, STREAM_WINDOW_BYTES,
 };
 use crate::rollback::{Floor, Followers};
 use crate::tls::TlsParts;
@@ -63,6 +64,8 @@ pub(crate) enum Lane {
     Log,
     /// Forwarded proposals and reads.
     Requests,
+    /// Forwarded proposals that are large.
+    LargeRequests,
     /// Heartbeats and votes.
     Control,
     /// Snapshots.
@@ -72,18 +75,27 @@ pub(crate) enum Lane {
 }
 
 impl Lane {
+    /// The lane of a request of so many bytes.
+    pub(crate) const fn of_request(bytes: usize) -> Self {
+        if bytes < LARGE_REQUEST_BYTES {
+            Self::Requests
+        } else {
+            Self::LargeRequests
+        }
+    }
+
     /// How long the first try to connect may take. A heartbeat or a vote must not wait for a packet
     /// that was lost when the connection was cut; what takes long anyway can.
     const fn first_timeout(self) -> Duration {
         match self {
             Self::Log | Self::Requests | Self::Control => FIRST_CONNECT_TIMEOUT,
-            Self::Snapshot | Self::Services => CONNECT_TIMEOUT,
+            Self::LargeRequests | Self::Snapshot | Self::Services => CONNECT_TIMEOUT,
         }
     }
 
     /// A ping would wait behind a large transfer, and end it. Those have their own check (`arrivals`).
     const fn is_pinged(self) -> bool {
-        !matches!(self, Self::Log | Self::Snapshot)
+        !matches!(self, Self::Log | Self::LargeRequests | Self::Snapshot)
     }
 }
 

@@ -3,13 +3,15 @@
 //! A proposal is sent again only when it was certainly not done. Where its fate is not known, the
 //! log tells: only the leader of one term may take it, its entry is applied here too if it was
 //! committed, and is not to come any more once an entry of a later term is applied. If neither is
-//! seen in time, the outcome is indeterminate.
+//! seen in time, the outcome is indeterminate. On a narrow link, that time lasts while bytes move.
 
+use crate::arrivals::Reach;
 use crate::batcher::LeadError;
 use crate::consensus::Consensus;
+use crate::copies::large_request;
 use crate::durable::At;
 use crate::forward::{Destination, Parcel};
-use crate::limits::{KEPT_COMMAND_BYTES, PROPOSE_DEADLINE, RETRY_PAUSE};
+use crate::limits::{KEPT_COMMAND_BYTES, PROPOSE_DEADLINE, RETRY_PAUSE, SLOW_WAIT};
 use crate::messages::{Answer, Forward, LogReport, Request};
 use crate::metrics;
 use crate::peers::Lane;
@@ -18,7 +20,7 @@ use crate::waiters::Waiter;
 use bytes::Bytes;
 use pontoon_state::limits::TRANSACTION_BYTES;
 use pontoon_state::seeded::{self, Bug};
-use pontoon_state::{Command, Outcome, ProposeError};
+use pontoon_state::{Command, Outcome, ProposeError, RequestTag};
 use pontoon_telemetry::internal::spans;
 use pontoon_telemetry::trace;
 use prost::Message as _;
@@ -57,10 +59,11 @@ impl Consensus {
         if let Command::Transact(transaction) = &command {
             trace::adopt(&span, &transaction.trace);
         }
+        let tag = large_request(&command, bytes.len());
         let decoded = (bytes.len() <= KEPT_COMMAND_BYTES).then_some(command);
         let begun = Instant::now();
         let result = self
-            .propose_bytes(bytes, decoded)
+            .propose_bytes(bytes, decoded, tag)
             .instrument(span.clone())
             .await;
         self.proposal_metrics.seconds.record(begun.elapsed());
@@ -82,6 +85,7 @@ impl Consensus {
         &self,
         command: Bytes,
         decoded: Option<Command>,
+        tag: Option<RequestTag>,
     ) -> Result<Outcome, ProposeError> {
         if command.len() > TRANSACTION_BYTES {
             return Err(ProposeError::TooLarge {
@@ -100,7 +104,8 @@ impl Consensus {
             origin: waiter.origin,
             command,
         };
-        let deadline = Instant::now() + PROPOSE_DEADLINE;
+        let mut deadline = Instant::now() + PROPOSE_DEADLINE;
+        let last = deadline + SLOW_WAIT;
         loop {
             if let Some(trouble) = self.agreement.diverged() {
                 return Err(ProposeError::Unavailable(trouble));
@@ -108,9 +113,15 @@ impl Consensus {
             if let Some(lost) = self.still_no_majority().await {
                 return Err(ProposeError::Unavailable(lost.to_string()));
             }
+            let begun = Instant::now();
             let mut attempt = self
-                .attempt(&proposal, frees_space, &mut waiter, deadline)
+                .attempt(&proposal, tag, frees_space, &mut waiter, deadline)
                 .await;
+            // A slow transfer must not use up the time in which a change of leader is overcome.
+            if begun.elapsed() >= PROPOSE_DEADLINE {
+                let extended = self.peers.arrivals.extend(deadline, Reach::Anywhere);
+                deadline = extended.min(last);
+            }
             if let Attempt::Unknown(reason, term) = attempt {
                 attempt = self.find_in_log(&mut waiter, reason, term, deadline).await;
             }
@@ -140,6 +151,7 @@ impl Consensus {
     async fn attempt(
         &self,
         proposal: &Proposal,
+        tag: Option<RequestTag>,
         frees_space: bool,
         waiter: &mut Waiter,
         deadline: Instant,
@@ -180,7 +192,7 @@ impl Consensus {
             });
         }
         tokio::select! {
-            led = self.batcher.lead(proposal.clone(), term) => match led {
+            led = self.copies.lead(proposal.clone(), term, tag) => match led {
                 Ok(at) => {
                     record(at);
                     outcome_of_committed(waiter)
@@ -189,7 +201,7 @@ impl Consensus {
                 Err(LeadError::Unknown(reason)) => Attempt::Unknown(reason, term),
             },
             // A leader cut off from its majority gets no answer until it is heard again.
-            () = self.outlived(term, deadline) => Attempt::Unknown("no quorum confirmed it".into(), term),
+            () = self.outlived_or_stalled(term, deadline) => Attempt::Unknown("no quorum confirmed it".into(), term),
         }
     }
 
@@ -212,11 +224,11 @@ impl Consensus {
                 Ok(Answer::Unknown(reason)) => Attempt::Unknown(reason, term),
                 Ok(Answer::Committed(at)) => {
                     record(at);
-                    self.committed(at, waiter, deadline).await
+                    self.committed(at, waiter).await
                 }
                 Ok(_) => Attempt::Unknown("the leader answered another question".into(), term),
             },
-            () = self.outlived(term, deadline) => Attempt::Unknown("the leader did not answer".into(), term),
+            () = self.outlived_or_stalled(term, deadline) => Attempt::Unknown("the leader did not answer".into(), term),
         }
     }
 
@@ -238,11 +250,10 @@ impl Consensus {
 
     /// The proposal is entry `at`, which is committed: its outcome is told when it is applied here,
     /// unless a snapshot brings it.
-    async fn committed(&self, at: At, waiter: &mut Waiter, deadline: Instant) -> Attempt {
-        let mut progress = self.progress.clone();
-        let applied = progress.wait_for(|progress| progress.index >= at.index);
+    async fn committed(&self, at: At, waiter: &mut Waiter) -> Attempt {
+        let deadline = Instant::now() + PROPOSE_DEADLINE;
         // Either way the outcome is there or does not come any more in time.
-        let _ = tokio::time::timeout_at(deadline, applied).await;
+        let _ = self.await_applied(at.index, deadline).await;
         outcome_of_committed(waiter)
     }
 
@@ -282,6 +293,16 @@ impl Consensus {
         let _ = tokio::time::timeout_at(deadline, passed).await;
     }
 
+    /// As [`Consensus::outlived`], but the deadline waits while bytes move.
+    async fn outlived_or_stalled(&self, term: u64, deadline: Instant) {
+        let mut applied = self.term.clone();
+        tokio::select! {
+            biased;
+            _ = applied.wait_for(|applied| *applied > term) => {}
+            () = self.peers.arrivals.stall(deadline, Reach::Anywhere) => {}
+        }
+    }
+
     /// Asks the leader something.
     pub(crate) async fn ask(
         &self,
@@ -305,8 +326,8 @@ impl Consensus {
         request: Request,
         deadline: Instant,
     ) -> Result<Answer, AskError> {
-        self.ask_on(Lane::Requests, member, address, request, deadline)
-            .await
+        let lane = Lane::of_request(request.encoded_len());
+        self.ask_on(lane, member, address, request, deadline).await
     }
 
     /// As [`Consensus::ask_at`], on a connection of the caller's choice.
@@ -343,6 +364,7 @@ impl Consensus {
         let report = LogReport::decode(body.clone());
         let report = report.map_err(|error| AskError::Lost(error.to_string()))?;
         self.peers.floor.note_report(report);
+        self.peers.arrivals.note_report(report);
         crate::compat::decode(body)
             .map_err(|error| AskError::Lost(error.to_string()))?
             .ok_or_else(|| AskError::Lost("the leader's answer is empty".into()))

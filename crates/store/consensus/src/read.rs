@@ -3,6 +3,7 @@
 //! The leader confirms with a majority that it still leads, and names the index that a read must
 //! have seen. Reads that wait at the same time share one confirmation.
 
+use crate::arrivals::Reach;
 use crate::consensus::Consensus;
 use crate::limits::{CONFIRM_TIMEOUT, READ_DEADLINE, READS_PER_ROUND, RETRY_PAUSE};
 use crate::messages::{Answer, Request};
@@ -132,12 +133,29 @@ impl Consensus {
     }
 
     async fn applied_view(&self, index: u64, deadline: Instant) -> Result<Arc<View>, ReadError> {
+        self.await_applied(index, deadline).await?;
+        Ok(self.feed.view())
+    }
+
+    /// Waits until an entry is applied here. The deadline waits while entries are on their way.
+    pub(crate) async fn await_applied(
+        &self,
+        index: u64,
+        deadline: Instant,
+    ) -> Result<(), ReadError> {
+        // A new leader's first entry can wait behind a large one.
+        let reach = if self.leads() {
+            Reach::Anywhere
+        } else {
+            Reach::Here
+        };
         let mut progress = self.progress.clone();
-        let reached = progress.wait_for(|progress| progress.index >= index);
-        match tokio::time::timeout_at(deadline, reached).await {
-            Ok(Ok(_)) => Ok(self.feed.view()),
-            Ok(Err(_)) => Err(ReadError("the replica is closing".into())),
-            Err(_) => Err(ReadError(format!(
+        tokio::select! {
+            biased;
+            reached = progress.wait_for(|progress| progress.index >= index) => {
+                reached.map(drop).map_err(|_| ReadError("the replica is closing".into()))
+            }
+            () = self.peers.arrivals.stall(deadline, reach) => Err(ReadError(format!(
                 "entry {index} was not applied here in time"
             ))),
         }

@@ -4,7 +4,8 @@
 //! must be the member whose certificate the connection showed.
 
 use crate::agreement::Agreement;
-use crate::batcher::{Batcher, LeadError};
+use crate::batcher::LeadError;
+use crate::copies::{Copies, large_request};
 use crate::disk::{RaftLog, SnapshotData, StateDisk};
 use crate::durable::{At, VoteForm, read_whole};
 use crate::health;
@@ -42,7 +43,7 @@ use tonic::{Request, Response, Status, Streaming};
 #[derive(Clone)]
 pub struct Service {
     pub(crate) raft: Raft,
-    pub(crate) batcher: Batcher,
+    pub(crate) copies: Copies,
     pub(crate) peers: Arc<Peers>,
     pub(crate) state: Arc<dyn StateDisk>,
     pub(crate) space: Weak<Space>,
@@ -247,10 +248,11 @@ impl Service {
         let led = request.proposals.into_iter().map(|form| async move {
             let proposal: Proposal = form.into();
             // What cannot be read back would stop every replica that is to apply it, at each start.
-            if let Err(unknown) = Command::decode(proposal.command.clone()) {
-                return Answer::Refused(unknown.to_string());
-            }
-            match self.batcher.lead(proposal, term).await {
+            let tag = match Command::decode(proposal.command.clone()) {
+                Ok(command) => large_request(&command, proposal.command.len()),
+                Err(unknown) => return Answer::Refused(unknown.to_string()),
+            };
+            match self.copies.lead(proposal, term, tag).await {
                 Ok(at) => Answer::Committed(at),
                 Err(LeadError::NotDone(detail)) => Answer::Refused(detail),
                 Err(LeadError::Unknown(detail)) => Answer::Unknown(detail),
@@ -280,10 +282,12 @@ impl Service {
         // Nobody should wait for the log of a member that cannot be elected.
         let state = self.raft.server_metrics().borrow_watched().state;
         let may_lead = !state.is_learner() && self.may_vote().is_ok();
+        // Entries that are refused for a full disk come again and again, and that is no progress.
+        let is_receiving = self.peers.arrivals.are_under_way() && self.has_room(0).is_ok();
         LogReport {
             committed: Some(self.peers.floor.committed().max(applied)),
             last: self.last_log_id().filter(|_| may_lead).map(At::from),
-            is_receiving: Some(self.peers.arrivals.are_under_way()),
+            is_receiving: Some(is_receiving),
         }
     }
 

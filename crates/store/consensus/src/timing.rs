@@ -227,6 +227,7 @@ pub(crate) async fn measure(replica: Weak<Consensus>) {
         replica.measure().await;
         let applied = replica.last_applied();
         replica.peers.floor.note_applied(applied, Instant::now());
+        replica.note_backlog();
         drop(replica);
         tokio::time::sleep(PROBE_PERIOD).await;
     }
