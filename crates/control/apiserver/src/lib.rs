@@ -19,6 +19,7 @@ pub mod audit;
 pub mod authenticate;
 pub mod authorize;
 mod beside;
+mod body_deadline;
 pub mod bootstrap;
 mod compat;
 pub mod error;

@@ -269,8 +269,12 @@ pub const CUT_DELAY: Duration = Duration::from_millis(200);
 /// many times what reading one takes, so that a fleet that joins does not keep a core busy.
 pub const REVOCATION_PAUSE: Duration = Duration::from_micros(100);
 
-/// A body that takes longer to arrive is given up.
+/// A body that stands still for so long is given up.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A slower body counts as standing still, so a trickle cannot hold a team's budget. Four bodies
+/// that share 1 Mbit/s are faster.
+pub(crate) const BODY_SLOWEST_BYTES_PER_SECOND: u32 = 16 << 10;
 
 /// How often an idle HTTP/2 connection is asked whether it lives.
 pub const KEEP_ALIVE: Duration = Duration::from_secs(30);

@@ -4,6 +4,7 @@
 //! decides: a large message needs an account that has some right, and room in its team's budget.
 
 use crate::authenticate::Identity;
+use crate::body_deadline;
 use crate::error::{VerbError, status_error};
 use crate::gates::Ticket;
 use crate::limits::{
@@ -122,6 +123,9 @@ impl Guard {
                 .map_err(Status::from)?;
         }
         self.left -= length;
+        if self.manner != Manner::Open {
+            self.deadline = self.deadline.map(|it| body_deadline::extend(it, length));
+        }
         if self.left == 0 && matches!(self.manner, Manner::Streaming | Manner::Idling) {
             self.deadline = None;
         }

@@ -1,6 +1,7 @@
 //! Request bodies: bounded in size, time and depth before anything looks at them.
 
 use super::{Asked, header_text};
+use crate::body_deadline;
 use crate::error::{VerbError, bad_request};
 use crate::gates::memory_of_json;
 use crate::limits::{BODY_TIMEOUT, DECODED_PER_BYTE, DISCARD_TIMEOUT, SMALL_BODY_BYTES};
@@ -48,6 +49,7 @@ async fn read_up_to(asked: &mut Asked, most: usize) -> Result<Bytes, VerbError> 
             deadline = Instant::now() + BODY_TIMEOUT;
             bytes.reserve_exact(announced.unwrap_or(0).saturating_sub(bytes.len()));
         }
+        deadline = body_deadline::extend(deadline, data.len());
         bytes.extend_from_slice(&data);
     }
     let is_json = media_type(&asked.parts.headers).ends_with("json");
