@@ -3,7 +3,7 @@
 use crate::{
     error::ClientError,
     exchange::Exchange,
-    failover::{self, Attempt, Call},
+    failover::{self, Attempt, Call, Deadline},
     limits,
     sign_in::Signed,
     transport::Transport,
@@ -28,7 +28,7 @@ use tonic::{Request, Response};
 #[derive(Debug, Clone)]
 pub struct Client {
     transport: Transport,
-    deadline: Duration,
+    deadline: Deadline,
 }
 
 /// Which objects of a collection, and as of when.
@@ -80,19 +80,26 @@ pub enum Patch {
 }
 
 impl Client {
-    /// Over `transport`, with [`limits::CALL_DEADLINE`].
+    /// Over `transport`, with [`limits::CALL_DEADLINE`]. A read, or a write of objects, may take up to
+    /// 15 minutes while its server shows that it is in a quorum.
     #[must_use]
     pub fn new(transport: &Transport) -> Self {
         Self {
             transport: transport.clone(),
-            deadline: limits::CALL_DEADLINE,
+            deadline: Deadline {
+                usual: limits::CALL_DEADLINE,
+                slow: limits::SLOW_CALL_DEADLINE,
+            },
         }
     }
 
-    /// With another deadline for each call.
+    /// With another deadline for each call, which holds also for a slow server.
     #[must_use]
     pub const fn with_deadline(mut self, deadline: Duration) -> Self {
-        self.deadline = deadline;
+        self.deadline = Deadline {
+            usual: deadline,
+            slow: deadline,
+        };
         self
     }
 

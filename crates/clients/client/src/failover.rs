@@ -6,9 +6,14 @@
 
 use crate::{
     error::ClientError,
-    limits::{ATTEMPT_PATIENCE, FAILOVER_PATIENCE, FAILOVER_PAUSE, FAILOVER_PAUSE_LONGEST},
+    limits::{
+        ATTEMPT_PATIENCE, FAILOVER_PATIENCE, FAILOVER_PAUSE, FAILOVER_PAUSE_LONGEST,
+        LONGEST_DEADLINE,
+    },
+    pulse::Patience,
     transport::{Line, Transport},
 };
+use futures::future::BoxFuture;
 use pontoon_world::World;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -30,6 +35,15 @@ pub(crate) enum Call {
     Write,
     /// Does something in a pod; its answer begins within the deadline.
     WriteStream,
+}
+
+/// How long a call may take.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Deadline {
+    /// From its start, or from the last sign that its server is only slow.
+    pub(crate) usual: Duration,
+    /// In all.
+    pub(crate) slow: Duration,
 }
 
 /// What to do about a failure.
@@ -57,7 +71,7 @@ impl Call {
         self.reads() || matches!(self, Self::Once)
     }
 
-    /// How long the `tries`th server is given, before another is asked.
+    /// How long the `tries`th server is given, before another is asked, unless it is only slow.
     fn patience(self, tries: u32) -> Option<Duration> {
         let patience = ATTEMPT_PATIENCE.saturating_mul(2_u32.saturating_pow(tries));
         matches!(self, Self::Read | Self::Once).then_some(patience)
@@ -132,7 +146,7 @@ impl Lasting {
 pub(crate) async fn call<M, T, F, Fut>(
     transport: &Transport,
     call: Call,
-    deadline: Duration,
+    limit: Deadline,
     message: M,
     send: F,
 ) -> Result<T, ClientError>
@@ -143,7 +157,8 @@ where
 {
     transport.sign_in().await?;
     let mut may_sign_in_again = true;
-    let deadline = deadline.min(crate::limits::LONGEST_DEADLINE);
+    let deadline = limit.usual.min(LONGEST_DEADLINE);
+    let longest = limit.slow.min(LONGEST_DEADLINE);
     let mut began = Instant::now();
     let mut last = began + deadline;
     let mut pause = FAILOVER_PAUSE;
@@ -163,25 +178,42 @@ where
         let end = call
             .patience(tries)
             .map_or(last, |patience| last.min(now + patience));
+        let patience = call
+            .patience(tries)
+            .map(|_| end.saturating_duration_since(now));
+        let latest = if patience.is_some() {
+            began + longest
+        } else {
+            end
+        };
         let whole = call.is_answered_whole();
         let attempt = Attempt {
             line: line.clone(),
             request_id: request_id.clone(),
-            time: whole.then(|| whole_milliseconds(end.saturating_duration_since(now))),
+            time: whole.then(|| whole_milliseconds(latest.saturating_duration_since(now))),
         };
         let checked = match transport.impersonation_check(&line, end) {
             Some(check) => check.await,
             None => Ok(()),
         };
+        let mut healthy = None;
         let answer = match checked {
-            Ok(()) => timeout_at(end, send(attempt, message.clone())).await,
-            Err(status) => Ok(Err(status)),
+            Ok(()) => tokio::select! {
+                biased;
+                answer = timeout_at(latest, send(attempt, message.clone())) => answer.ok(),
+                () = given_up(transport, &line, patience, tries, &mut healthy) => None,
+            },
+            Err(status) => Some(Err(status)),
         };
+        if let Some(healthy) = healthy {
+            last = latest.min(healthy + deadline);
+            slow = true;
+        }
         let error = match answer {
-            Ok(Ok(answer)) => return Ok(answer),
-            Ok(Err(status)) if timed_out(&status) => ClientError::Deadline(deadline),
-            Ok(Err(status)) => explained(status.into(), call, transport.refusal()),
-            Err(_) => ClientError::Deadline(deadline),
+            Some(Ok(answer)) => return Ok(answer),
+            Some(Err(status)) if timed_out(&status) => ClientError::Deadline(deadline),
+            Some(Err(status)) => explained(status.into(), call, transport.refusal()),
+            None => ClientError::Deadline(deadline),
         };
         // A call that was refused for its credentials did nothing.
         if error.reason() == Some("Unauthorized") && std::mem::take(&mut may_sign_in_again) {
@@ -225,6 +257,29 @@ where
             pause = FAILOVER_PAUSE_LONGEST.min(pause * 2);
         }
     }
+}
+
+/// Ends when the `tries`th server has used up its `patience`. `healthy` is when it last showed that it is
+/// only slow.
+fn given_up<'a>(
+    transport: &'a Transport,
+    line: &'a Line,
+    patience: Option<Duration>,
+    tries: u32,
+    healthy: &'a mut Option<Instant>,
+) -> BoxFuture<'a, ()> {
+    let Some(silence) = patience else {
+        return Box::pin(std::future::pending());
+    };
+    let patience = Patience {
+        silence,
+        leaves_laggard: tries == 0 && transport.has_choice(),
+    };
+    let ask = move || {
+        let (pulse, connection) = (line.pulse.clone(), line.signed.clone());
+        async move { pulse.position(connection).await }
+    };
+    Box::pin(patience.runs_out(healthy, ask))
 }
 
 /// What is told of a call that failed at last: that the last copy of it did nothing says nothing of an earlier one. What was refused for what

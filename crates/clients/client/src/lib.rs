@@ -31,6 +31,7 @@ mod log_range;
 mod maintenance;
 mod moves;
 mod past;
+mod pulse;
 mod recovery;
 pub mod sets;
 pub mod sign_in;

@@ -17,6 +17,17 @@ pub const DIRECT_HEAD_START: Duration = Duration::from_millis(500);
 /// 60 s, after which nobody waits on the other side.
 pub const CALL_DEADLINE: Duration = Duration::from_secs(60);
 
+/// The same while its server stays in a quorum. At 1 Mbit/s, the largest write needs over a minute to
+/// its server, which then waits up to ten minutes for the others.
+pub(crate) const SLOW_CALL_DEADLINE: Duration = Duration::from_mins(15);
+
+/// How long one answer about a server's health serves all calls that wait for that server.
+pub(crate) const PULSE_PERIOD: Duration = Duration::from_millis(250);
+
+/// How lately the leader must have heard a member of its quorum, in milliseconds: several heartbeats,
+/// and less than the half of [`ATTEMPT_PATIENCE`] after which a server is asked.
+pub(crate) const PULSE_HEARD_MILLISECONDS: u64 = 1_500;
+
 /// Longer deadlines are cut to a year. The clock and the `grpc-timeout` header panic on the longest.
 pub(crate) const LONGEST_DEADLINE: Duration = Duration::from_hours(365 * 24);
 
@@ -71,7 +82,7 @@ pub const FAILOVER_PAUSE_LONGEST: Duration = Duration::from_secs(1);
 /// How long the first server is given to answer a call that may be made again, before another is
 /// asked; the next twice as long, and so on. A server that hangs (paused, or cut off without a
 /// word) is so left long before its connection is known to be dead, and one that is only slow gets
-/// its time.
+/// its time: it is not left while it shows that it is in a quorum.
 pub const ATTEMPT_PATIENCE: Duration = Duration::from_secs(4);
 
 /// Of one message of calls that share a stream, in bytes, before the last of them: far below what a

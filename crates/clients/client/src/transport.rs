@@ -19,6 +19,7 @@ use crate::{
     exchange::Exchange,
     http_proxy::{ProxySettings, Socket, bracketed},
     limits,
+    pulse::Pulse,
     sign_in::{SignIn, SignInError, Signed, Signer},
 };
 use hyper_util::rt::TokioIo;
@@ -119,6 +120,8 @@ pub struct Line {
     impersonates: Arc<OnceLock<()>>,
     /// Calls that share a stream of it.
     pub(crate) exchange: Arc<Exchange>,
+    /// What its server says of itself to calls that take long.
+    pub(crate) pulse: Arc<Pulse>,
     number: u64,
     reached: Reached,
 }
@@ -137,6 +140,7 @@ impl Line {
             signed,
             generation: servers.sign_in.as_ref().map_or(0, |it| it.generation()),
             impersonates: Arc::default(),
+            pulse: Arc::default(),
             number,
             reached,
         }
@@ -314,6 +318,11 @@ impl Transport {
     /// Waits until a server says that another machine has taken the name of this client's node.
     pub async fn replaced(&self) -> Refusal {
         self.0.servers.telling.replaced().await
+    }
+
+    /// Whether there is more than one server to try.
+    pub(crate) fn has_choice(&self) -> bool {
+        self.0.servers.turn.read().list.len() > 1
     }
 
     /// Every server that is tried, as URLs.

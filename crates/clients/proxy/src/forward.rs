@@ -2,7 +2,8 @@
 
 use crate::body::{self, Outgoing};
 use crate::limits::{
-    ATTEMPT, ATTEMPT_LONGEST, BODY_BYTES, DEADLINE, PAUSE, PAUSE_LONGEST, REQUESTS,
+    ATTEMPT, ATTEMPT_LONGEST, BODY_BYTES, DEADLINE, LARGE_BODY_BYTES, LARGE_BODY_DEADLINE, PAUSE,
+    PAUSE_LONGEST, REQUESTS,
 };
 use crate::request::{self, Kind};
 use crate::servers::{Asked, Failure, Server, Servers};
@@ -17,7 +18,7 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 /// The header under which the cluster does a write once.
@@ -87,6 +88,17 @@ impl Tries {
         let patience = ATTEMPT.saturating_mul(2_u32.saturating_pow(self.slow));
         let left = (self.began + DEADLINE).saturating_duration_since(Instant::now());
         patience.min(ATTEMPT_LONGEST).min(left)
+    }
+
+    /// Ends when a request of so many bytes has waited long enough for `server`.
+    async fn give_up(&self, server: &Server, bytes: usize) {
+        sleep(self.patience()).await;
+        while bytes >= LARGE_BODY_BYTES
+            && !server.is_unhealthy()
+            && self.began.elapsed() < LARGE_BODY_DEADLINE
+        {
+            sleep(PAUSE_LONGEST).await;
+        }
     }
 
     /// Whether every server refused the proxy's certificate. Then nothing was done, and another try
@@ -269,20 +281,25 @@ impl Forwarder {
         loop {
             let server = self.servers.any(tries.last.as_deref());
             let asking = self.servers.ask(&server, asked.request());
-            let why = match timeout(tries.patience(), asking).await {
-                Ok(Ok(answer)) if !is_elsewhere(answer.status()) => return Ok((server, answer)),
-                Ok(Ok(answer)) => {
+            let answer = tokio::select! {
+                biased;
+                answer = asking => Some(answer),
+                () = tries.give_up(&server, asked.body.len()) => None,
+            };
+            let why = match answer {
+                Some(Ok(answer)) if !is_elsewhere(answer.status()) => return Ok((server, answer)),
+                Some(Ok(answer)) => {
                     let why = format!("{} answered {}", server.authority, answer.status());
                     if !tries.again(&self.servers, server, why).await {
                         return Err(answer.map(body::passed));
                     }
                     continue;
                 }
-                Ok(Err(failure)) => {
+                Some(Err(failure)) => {
                     tries.refused += u32::from(failure.refused);
                     failure.to_string()
                 }
-                Err(_) => {
+                None => {
                     tries.slow += 1;
                     format!("{} did not answer in time", server.authority)
                 }

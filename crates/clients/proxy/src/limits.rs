@@ -15,6 +15,13 @@ pub const ATTEMPT_LONGEST: Duration = Duration::from_secs(30);
 /// How long a request is asked again in all: what Kubernetes gives a request by default.
 pub const DEADLINE: Duration = Duration::from_secs(60);
 
+/// From this size on, a request stays at a server that is ready: a copy would cross the same narrow
+/// link again. A smaller one needs half a second at 1 Mbit/s.
+pub(crate) const LARGE_BODY_BYTES: usize = 64 << 10;
+
+/// How long it stays: longer than a server waits for its slowest write.
+pub(crate) const LARGE_BODY_DEADLINE: Duration = Duration::from_mins(15);
+
 /// The pause after every server was asked once; it doubles.
 pub const PAUSE: Duration = Duration::from_millis(50);
 

@@ -120,6 +120,11 @@ impl Server {
         until.is_some_and(|until| until > Instant::now())
     }
 
+    /// Whether its health was checked in vain several times in a row.
+    pub(crate) fn is_unhealthy(&self) -> bool {
+        self.standing.lock().failures >= HEALTH_FAILURES
+    }
+
     /// It failed a request: it is asked last for a while.
     pub(crate) fn failed(&self) {
         self.standing.lock().down_until = Some(Instant::now() + DOWN);
