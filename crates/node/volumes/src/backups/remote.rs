@@ -69,8 +69,7 @@ impl Remote {
     ) -> Result<T, Status> {
         let client = BackupsClient::new(self.connection.lock().clone());
         let call = call(client.max_decoding_message_size(MAX_MESSAGE_BYTES));
-        let outcome = (timeout(limit, call).await)
-            .unwrap_or_else(|_| Err(Status::unavailable("the server does not answer in time")));
+        let outcome = within(limit, call).await;
         if outcome.as_ref().is_err_and(may_pass) {
             *self.connection.lock() = self.servers.connect();
         }
@@ -81,10 +80,11 @@ impl Remote {
     /// server keeps a thread or a file meanwhile.
     fn patiently<T: Send + 'static, F: Future<Output = Result<T, Status>> + Send + 'static>(
         &self,
+        limit: Duration,
         call: impl FnOnce(Client) -> F + Clone + Send + 'static,
     ) -> Result<T, StoreError> {
         let remote = self.clone();
-        let attempt = move || async move { remote.once(BACKUP_CALL_TIMEOUT, call).await };
+        let attempt = move || async move { remote.once(limit, call).await };
         let outcome = self.tasks.wait(repeat(self.outage.clone(), attempt));
         let outcome = outcome.unwrap_or_else(|| Err(Status::cancelled("the job was stopped")));
         outcome.map_err(|status| {
@@ -113,6 +113,14 @@ impl Remote {
             name: name.to_owned(),
         }
     }
+}
+
+async fn within<T>(
+    limit: Duration,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    let outcome = timeout(limit, call).await;
+    outcome.unwrap_or_else(|_| Err(Status::unavailable("the server does not answer in time")))
 }
 
 async fn repeat<T, F: Future<Output = Result<T, Status>>>(
@@ -152,7 +160,7 @@ impl Store for Remote {
 
     fn list(&self, kind: FileKind) -> Result<Vec<(String, u64)>, StoreError> {
         let RepositoryFile { job, kind, .. } = self.file(kind, "");
-        self.patiently(move |mut client| async move {
+        self.patiently(BACKUP_CALL_TIMEOUT, move |mut client| async move {
             let mut pages = (client.list(ListRepositoryFiles { job, kind }).await?).into_inner();
             let mut files = Vec::new();
             while let Some(page) = pages.message().await? {
@@ -173,10 +181,13 @@ impl Store for Remote {
             offset: range.as_ref().map_or(0, |range| range.start),
             length: range.map(|range| range.end - range.start),
         };
-        self.patiently(move |mut client| async move {
+        // A restore reads many files at once, so only each part has a limit.
+        self.patiently(Duration::MAX, move |mut client| async move {
             let mut bytes = Vec::with_capacity(request.length.unwrap_or(0).min(FILE_BYTES) as _);
-            let mut parts = client.read(request).await?.into_inner();
-            while let Some(part) = parts.message().await? {
+            let mut parts = within(BACKUP_CALL_TIMEOUT, client.read(request))
+                .await?
+                .into_inner();
+            while let Some(part) = within(BACKUP_CALL_TIMEOUT, parts.message()).await? {
                 bytes.extend_from_slice(&part.data);
                 if bytes.len() as u64 > FILE_BYTES {
                     return Err(Status::out_of_range(
@@ -196,7 +207,7 @@ impl Store for Remote {
                 data: contents.split_to(contents.len().min(BACKUP_MESSAGE_BYTES)),
             });
         }
-        self.patiently(move |mut client| async move {
+        self.patiently(BACKUP_CALL_TIMEOUT, move |mut client| async move {
             client.write(tokio_stream::iter(parts)).await.map(drop)
         })
     }
