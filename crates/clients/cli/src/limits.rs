@@ -3,6 +3,9 @@
 pub(crate) use pontoon_operations::internal::limits::{CHECK_TIMEOUT, MANIFEST_BYTES, READS};
 use std::time::Duration;
 
+/// How often a survey that takes long asks whether writes are committed: before a read gives up.
+pub(crate) const WHY_COMMITS_PERIOD: Duration = Duration::from_secs(8);
+
 /// Of the objects that one request applies, in bytes: half of what a transaction carries, for
 /// defaults are added to them.
 pub const APPLY_BYTES: usize = 4 << 20;

@@ -20,6 +20,11 @@ pub struct Fault {
 }
 
 impl Fault {
+    /// Whether the leader says that it commits no write.
+    pub fn stops_writes(&self) -> bool {
+        self.subject == "commits"
+    }
+
     /// As `why` lists it.
     pub fn finding(&self) -> Finding {
         Finding::of_server(self.member, &self.subject, &self.message)

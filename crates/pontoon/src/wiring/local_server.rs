@@ -15,7 +15,7 @@ use crate::recovery::Order;
 use crate::server_record::{ServerRecord, Settings};
 use parking_lot::Mutex;
 use pontoon_apiserver::LocalServer;
-use pontoon_consensus::internal::{rollback_fault, stall_fault};
+use pontoon_consensus::internal::{commit_fault, rollback_fault, stall_fault};
 use pontoon_consensus::limits::{LEADERLESS, ROOMY_BYTES};
 use pontoon_consensus::{Consensus, Held};
 use pontoon_identity::Vault;
@@ -231,6 +231,7 @@ impl LocalServer for ThisServer {
             ("majority", alone),
             ("disk", self.consensus.disk_trouble()),
             ("state", self.consensus.trouble().map(|it| it.detail)),
+            ("commits", commit_fault(&self.consensus)),
             ("stalled", stall_fault(&self.consensus)),
             ("rollback", rollback_fault(&self.consensus)),
             ("backups", self.backups.fault()),

@@ -158,10 +158,10 @@ impl Cluster {
                     Some(_) => shown.print_json(&status, console)?,
                     None => shown.print_status(&status, console)?,
                 }
-                return Ok(if status.leader_id == 0 {
-                    exit::ERROR
-                } else {
+                return Ok(if shown.commits() {
                     exit::OK
+                } else {
+                    exit::ERROR
                 });
             }
             Self::Members(args) => {

@@ -8,6 +8,7 @@ use crate::{
     console::Console,
     error::CliError,
     exit,
+    limits::WHY_COMMITS_PERIOD,
     output::json,
 };
 use pontoon_diagnosis::internal::Survey;
@@ -75,7 +76,13 @@ impl WhyArgs {
                 ));
             }
             [] => {
-                let survey = survey(session).await?;
+                let survey = tokio::select! {
+                    biased;
+                    survey = Box::pin(survey(session)) => survey?,
+                    fault = Box::pin(stopped_writes(session)) => {
+                        return Ok((Report::Objects(vec![(fault.finding(), Vec::new())]), None));
+                    }
+                };
                 let servers = Box::pin(servers::visible_faults(session)).await;
                 let trial = Box::pin(super::cluster::trial::notice(session)).await;
                 return Ok((Report::of_survey(servers, survey, trial), None));
@@ -106,6 +113,17 @@ impl WhyArgs {
             false => Report::Objects(objects),
         };
         Ok((report, error))
+    }
+}
+
+/// Ends when the leader commits nothing. Reads can wait behind such writes, and so can a survey.
+async fn stopped_writes(session: &Session) -> servers::Fault {
+    loop {
+        tokio::time::sleep(WHY_COMMITS_PERIOD).await;
+        let faults = servers::faults(session).await.unwrap_or_default();
+        if let Some(fault) = faults.into_iter().find(servers::Fault::stops_writes) {
+            return fault;
+        }
     }
 }
 

@@ -38,6 +38,11 @@ impl<'a> Shown<'a> {
         }
     }
 
+    /// Whether there is a leader that commits writes.
+    pub fn commits(&self) -> bool {
+        self.leader != 0 && !self.faults.iter().any(Fault::stops_writes)
+    }
+
     fn role(&self, member: &Member) -> &'static str {
         match (member.id == self.leader, member.voter) {
             (true, _) => "leader",
@@ -110,6 +115,9 @@ impl<'a> Shown<'a> {
         let spare = up.saturating_sub(voters / 2 + 1);
         let health = match status.leader_id {
             0 => "nothing can be read or changed until a quorum is back".to_owned(),
+            _ if !self.commits() => {
+                format!("unhealthy: no write is committed, with {up} of {voters} voters up")
+            }
             _ => format!("{up} of {voters} voters up; {spare} more may fail"),
         };
         for (name, text) in [
@@ -212,6 +220,22 @@ mod tests {
         });
         assert_eq!(shown.state(&status.members[0]), "up");
         assert_eq!(shown.state(&status.members[1]), "stalled");
+    }
+
+    #[test]
+    fn a_cluster_that_commits_nothing_is_unhealthy() {
+        let status = StatusResponse {
+            leader_id: 1,
+            ..StatusResponse::default()
+        };
+        let mut shown = Shown::of(&status);
+        assert!(shown.commits());
+        shown.faults.push(Fault {
+            member: 1,
+            subject: "commits".into(),
+            message: String::new(),
+        });
+        assert!(!shown.commits());
     }
 
     #[test]
