@@ -44,10 +44,12 @@ pub mod volume_annotations {
 }
 
 pub use crate::alerts::ACKNOWLEDGED;
+pub use crate::command::Command;
 pub use crate::decode::pasted::{PASTED_BYTES, check_pasted, memory_of};
 pub use crate::decode::stored::RESERVED_KEY;
 pub use crate::maintenance::CORDONED_BY;
 pub use crate::node_features::NODE_PREFETCHES;
 pub use crate::resource::STORED_NAMES;
+pub use crate::suggest;
 pub use crate::text::COLOUR_CODE;
 pub use crate::validation::format::domain_and_path;

@@ -17,6 +17,8 @@ mod alerts;
 #[doc(hidden)]
 mod changes;
 #[doc(hidden)]
+mod command;
+#[doc(hidden)]
 mod compose;
 #[doc(hidden)]
 mod conditions;
