@@ -24,6 +24,7 @@ use crate::{HOLD, console, lock, myself, server_record, wiring};
 use anyhow::{Context as _, anyhow};
 use pontoon_client::transport::{self, Transport};
 use pontoon_network::rootless::{self, EnterError};
+use pontoon_types::internal::suggest;
 use std::io::IsTerminal as _;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -254,9 +255,9 @@ async fn run_until_asked(
         let short = node.shortages().await;
         if !short.is_empty() {
             println!(
-                "No pods are placed on this node until it has more {}: `pontoon why node/{}` says more.",
+                "No pods are placed on this node until it has more {}: `{command}` says more.",
                 short.join(" and "),
-                config.node_name
+                command = suggest!("pontoon why node/{}", config.node_name)
             );
         }
         if mode.is_detached {
@@ -356,8 +357,8 @@ fn announce(
         println!("  pontoon get nodes");
     }
     println!(
-        "  export KUBECONFIG={}{}",
-        kubeconfig.display(),
+        "  {}{}",
+        suggest!("export KUBECONFIG={}", kubeconfig.display()),
         if found { "    # for kubectl" } else { "" }
     );
     println!("{}", how_to_end(config, mode));
@@ -375,15 +376,12 @@ fn ports(node: &Node) -> String {
 
 fn how_to_end(config: &Config, mode: Mode) -> String {
     if mode.is_detached {
-        let flag = match config.values.source("data-dir") {
-            Source::Default => String::new(),
-            _ => format!(" --data-dir {}", config.data_dir.display()),
+        let stop = match config.values.source("data-dir") {
+            Source::Default => suggest!("pontoon dev stop"),
+            _ => suggest!("pontoon dev stop --data-dir {}", config.data_dir.display()),
         };
         let log = config.data_dir.join(directory::LOG);
-        return format!(
-            "`pontoon dev stop{flag}` ends the cluster. Its log is {}",
-            log.display()
-        );
+        return format!("`{stop}` ends the cluster. Its log is {}", log.display());
     }
     let pods = if mode.keeps_pods {
         "leaves its pods running"

@@ -23,6 +23,7 @@ use pontoon_network::host::HostDataplane;
 use pontoon_network::linux::{self, LinuxDataplane};
 use pontoon_network::rootless::{Inside, Outbound};
 use pontoon_network::unavailable::UnavailableDataplane;
+use pontoon_types::internal::suggest;
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -275,7 +276,8 @@ fn shared(ground: &Ground, directory: PathBuf, why: String) -> anyhow::Result<Ar
 fn lacking(error: &DataplaneError) -> Option<String> {
     match error {
         DataplaneError::ProgramMissing { program, package } => Some(format!(
-            "Pods get no network, because the program {program} is missing. Next: apt-get install {package}"
+            "Pods get no network, because the program {program} is missing. Next: {command}",
+            command = suggest!("apt-get install {}", package)
         )),
         DataplaneError::NotPermitted { operation, .. } => Some(format!(
             "Pods get no network, because Pontoon is not permitted to {operation}. Next: run it with the capabilities NET_ADMIN and SYS_ADMIN."

@@ -23,6 +23,7 @@ use pontoon_identity::Wrapping;
 use pontoon_identity::authority::generations::Generations;
 use pontoon_state::level::LEVEL;
 use pontoon_storage::damage;
+use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use pontoon_wire::internal::pontoon::v1::replacement_client::ReplacementClient;
 use pontoon_world::World;
@@ -44,7 +45,8 @@ pub(crate) fn permitted(automatic: bool, place: &ServerRecord, damage: &str) -> 
         return Err(anyhow!("{damage}")).with_context(|| {
             format!(
                 "member {member} must not start with what it has: with --repair=auto the other servers replace it; or remove it \
-                 (`pontoon cluster remove {member}`), and join with an empty data directory and a new token"
+                 (`{command}`), and join with an empty data directory and a new token",
+                command = suggest!("pontoon cluster remove {}", member)
             )
         });
     }

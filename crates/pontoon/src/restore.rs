@@ -34,6 +34,7 @@ use pontoon_state::records::{Member, Wish};
 use pontoon_state::{
     Command, Key, Origin, Replica, Restoring, Transaction, View, epoch, invariant,
 };
+use pontoon_types::internal::suggest;
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -200,7 +201,7 @@ pub(crate) fn run(mut options: Options) -> anyhow::Result<()> {
     let mut report = format!(
         "Restored cluster {} as of revision {} ({}): {objects} objects.\n\
          It is cluster {} from now on, and {} its member {}; its history begins at revision {}.\n\
-         Start it with `pontoon server --data-dir {}`; further servers join it with tokens: `pontoon cluster token create --role server`.",
+         Start it with `{command}`; further servers join it with tokens: `pontoon cluster token create --role server`.",
         header.cluster,
         header.revision,
         header.time,
@@ -208,7 +209,7 @@ pub(crate) fn run(mut options: Options) -> anyhow::Result<()> {
         options.data_dir.display(),
         restored.member,
         restored.begin,
-        options.data_dir.display(),
+        command = suggest!("pontoon server --data-dir {}", options.data_dir.display())
     );
     for line in runtime.block_on(Box::pin(remarks(&options, restored.contents))) {
         report.push('\n');

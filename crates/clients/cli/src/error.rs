@@ -9,6 +9,7 @@ use pontoon_diagnosis::internal::Command;
 use pontoon_identity::kubeconfig::KubeconfigError;
 use pontoon_operations::internal::{Found, OperationError, Session, diagnosis};
 use pontoon_proxy::ProxyError;
+use pontoon_types::internal::suggest;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -205,7 +206,10 @@ impl From<OperationError> for CliError {
                 None => "objects are named by TYPE/NAME, such as deploy/web; `pontoon api-resources` lists every type".to_owned(),
             },
             OperationError::ComposeService { service, namespace, object, .. } => format!(
-                "{service} is a compose service: write `-n {namespace} {object}`, or use `pontoon compose logs {service}` and `pontoon compose exec {service}`"
+                "{service} is a compose service: write `{words}`, or use `{logs}` and `{exec}`",
+                words = suggest!("-n {} {}", namespace, object),
+                logs = suggest!("pontoon compose logs {}", service),
+                exec = suggest!("pontoon compose exec {}", service),
             ),
             _ => String::new(),
         };

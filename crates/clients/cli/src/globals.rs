@@ -3,6 +3,7 @@
 pub mod impersonation;
 
 use jiff::Timestamp;
+use pontoon_types::internal::suggest;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -37,14 +38,16 @@ impl Globals {
         request_timeout: None,
     };
 
-    /// The flags that chose the cluster, as arguments.
-    pub(crate) fn cluster_flags(&self) -> Vec<String> {
-        let file = self
-            .kubeconfig
-            .iter()
-            .map(|it| format!("--kubeconfig={}", it.display()));
-        let context = self.context.iter().map(|it| format!("--context={it}"));
-        file.chain(context).collect()
+    /// `pontoon` with the flags that chose the cluster.
+    pub(crate) fn program(&self) -> pontoon_types::internal::Command {
+        let mut program = suggest!("pontoon");
+        if let Some(file) = &self.kubeconfig {
+            program = suggest!(program => "--kubeconfig={}", file.display());
+        }
+        if let Some(context) = &self.context {
+            program = suggest!(program => "--context={}", context);
+        }
+        program
     }
 }
 

@@ -57,7 +57,7 @@ pub fn over(
         namespace_is_given: globals.namespace.is_some(),
         variable: surroundings.variable,
         now: surroundings.now,
-        cluster_flags: globals.cluster_flags(),
+        program: globals.program(),
     };
     Session::new(client, settings)
 }

@@ -4,6 +4,7 @@ use crate::frontend::FrontendError;
 use pontoon_client::ClientError;
 use pontoon_compose::{Place, Remark};
 use pontoon_operations::internal::OperationError;
+use pontoon_types::internal::{Command, suggest};
 use std::{
     collections::BTreeSet,
     fmt::Display,
@@ -45,7 +46,7 @@ pub enum ComposeError {
     )]
     UnknownFormerImage {
         service: String,
-        workload: String,
+        workload: Command,
         why: String,
     },
     #[error("--take-over works only on a node of the cluster, for a user who may list nodes")]
@@ -123,14 +124,16 @@ impl ComposeError {
             }
             Self::NotPulled { .. } => "running services keep their images".to_owned(),
             Self::UnknownFormerImage { workload, .. } => format!(
-                "apply again when this is fixed, or give that data up with: pontoon delete {workload}"
+                "apply again when this is fixed, or give that data up with: {command}",
+                command = suggest!("pontoon delete").followed_by(workload)
             ),
             Self::NotOnNode => "make Docker's machine a node, and run the command there".to_owned(),
             Self::Conflicts { hints, .. } => format!(
                 "{}. --ignore-conflicts starts anyway", joined(hints, "; ")
             ),
             Self::NoVolume { namespace, holder, .. } => format!(
-                "`pontoon why -n {namespace} pod/{holder}` tells why"
+                "`{command}` tells why",
+                command = suggest!("pontoon why -n {} pod/{}", namespace, holder)
             ),
             Self::ClaimInUse { .. } => "remove it first, as with `pontoon compose down`".to_owned(),
             Self::VolumeNotLocal { .. } => {
@@ -143,11 +146,13 @@ impl ComposeError {
                 "disable the systemd unit or updater that starts it, and repeat the command".to_owned()
             }
             Self::OtherImage { id, name, .. } => format!(
-                "update it with `docker compose up -d` first, or keep its version: docker tag {id} {name}"
+                "update it with `docker compose up -d` first, or keep its version: {command}",
+                command = suggest!("docker tag {} {}", id, name)
             ),
             Self::VolumeRefused { advice, .. } => advice.clone(),
             Self::PartialCopy { namespace, holder, claim, .. } => format!(
-                "repeat --take-over where Docker has the volume, or drop the copy: pontoon delete -n {namespace} --ignore-not-found pod/{holder} pvc/{claim}"
+                "repeat --take-over where Docker has the volume, or drop the copy: {command}",
+                command = suggest!("pontoon delete -n {} --ignore-not-found pod/{} pvc/{}", namespace, holder, claim)
             ),
             Self::UnknownContainer { .. } => "add its file or --profile, or stop it".to_owned(),
             Self::NothingToTakeOver { .. } => {

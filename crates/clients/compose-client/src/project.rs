@@ -28,6 +28,7 @@ use pontoon_operations::internal::{
     Found, OperationError, Resource, Session, files, found, limits::READS,
 };
 use pontoon_types::internal::PASTED_BYTES;
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -458,7 +459,10 @@ impl Project {
     /// Says where the project runs and answers.
     pub fn tell(&self, frontend: &mut dyn Frontend) {
         let (name, namespace) = (&self.name, &self.namespace);
-        frontend.note(&format!("The project {name} is in the namespace {namespace}. Its state: pontoon why -n {namespace}"));
+        frontend.note(&format!(
+            "The project {name} is in the namespace {namespace}. Its state: {command}",
+            command = suggest!("pontoon why -n {}", namespace)
+        ));
         for address in &self.manifests.addresses {
             frontend.note(address);
         }

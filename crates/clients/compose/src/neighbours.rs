@@ -19,7 +19,7 @@ struct NextVersion<'a> {
     /// Its namespace and name.
     project: Option<(&'a str, &'a str)>,
     parts: BTreeSet<&'a str>,
-    names: BTreeSet<String>,
+    names: BTreeSet<Command>,
     /// By the label of the place that they write to.
     writers: BTreeMap<&'a str, Vec<&'a Rendered<'a>>>,
     /// The services whose image is not known.
@@ -109,7 +109,7 @@ impl Manifests {
                         "{} in the namespace {}",
                         old.metadata.name, old.metadata.namespace
                     ),
-                    format!("Use another, or first run: pontoon delete {}", old.named()),
+                    format!("Use another, or first run: {}", old.deletion()),
                 ),
             };
             if !is_at_rest(old)
@@ -119,12 +119,12 @@ impl Manifests {
                 let cure = match writer(old) {
                     _ if is_orphan => cure,
                     Some(_) => format!(
-                        "Both have the same name and image, so they count as one service. To run both, rename one. To replace the other, first run: pontoon delete {}",
-                        old.named()
+                        "Both have the same name and image, so they count as one service. To run both, rename one. To replace the other, first run: {}",
+                        old.deletion()
                     ),
                     None => format!(
-                        "An earlier release applied that one. To run both, apply its project again. To replace it, first run: pontoon delete {}",
-                        old.named()
+                        "An earlier release applied that one. To run both, apply its project again. To replace it, first run: {}",
+                        old.deletion()
                     ),
                 };
                 return Err(at.says(format!(
@@ -234,8 +234,8 @@ impl<'a> NextVersion<'a> {
         match at.filter(|_| self.has_project_of(old) && has_data_in_container(old)) {
             Some(at) => Err(at.says(format!(
                 "the image is not known, and the running container may have the only copy of a VOLUME's data. \
-                 Apply when a node can read the image, or give that data up with: pontoon delete {}",
-                old.named()
+                 Apply when a node can read the image, or give that data up with: {}",
+                old.deletion()
             ))),
             None => Ok(()),
         }

@@ -4,6 +4,7 @@
 //! that is absent or has another type gets its default, and the other fields keep their values.
 
 use crate::render::{HOSTNAME_LABEL, SERVICE_LABEL};
+use pontoon_types::internal::{Command, suggest};
 use serde::de::{Deserialize, Deserializer, IgnoredAny};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -177,9 +178,14 @@ impl<'a> Object<'a> {
     }
 
     /// The words for it in a command.
-    pub fn named(&self) -> String {
+    pub fn named(&self) -> Command {
         let (kind, own) = (self.kind.to_lowercase(), &self.metadata);
-        format!("-n {} {kind}/{}", own.namespace, own.name)
+        suggest!("-n {} {}/{}", own.namespace, kind, own.name)
+    }
+
+    /// The command that deletes it.
+    pub fn deletion(&self) -> Command {
+        suggest!("pontoon delete").followed_by(&self.named())
     }
 }
 

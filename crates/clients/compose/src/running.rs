@@ -5,6 +5,7 @@ use crate::node::Result;
 use crate::object::{Object, Pod, Volume, annotate};
 use crate::render::{WRITES_CLAIM, WRITES_PATH};
 use crate::units::digest;
+use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,7 +66,9 @@ impl Manifests {
                 {
                     return Err(at.says(format!(
                         "{name} has its data in {home}, and would start without it. Apply the file from where it was applied before, \
-                         or move the data and run: pontoon delete -n {namespace} {}/{name}", kind.to_lowercase())));
+                         or move the data and run: {command}",
+                        command = suggest!("pontoon delete -n {} {}/{}", namespace, kind.to_lowercase(), name)
+                    )));
                 }
             }
             if kind == "Deployment" && spec.strategy.r#type == "RollingUpdate" {

@@ -3,6 +3,7 @@
 use crate::object::{Metadata, Object, Pod, SecretItem, decode};
 use crate::{Manifests, Model, Place, Remark};
 use pontoon_replication::internal::{SUMMARY, Summary};
+use pontoon_types::internal::{Command, suggest};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -25,7 +26,7 @@ pub struct StoredProject {
 #[derive(Debug, Clone)]
 pub(crate) struct StoredService {
     /// The words for its workload in a command.
-    pub workload: String,
+    pub workload: Command,
     namespace: String,
     /// The PVC of its [`ANCHOR`].
     pub anchor: Option<String>,
@@ -60,7 +61,7 @@ pub struct ContainerData {
     pub at: Place,
     is_orphan: bool,
     namespace: String,
-    workload: String,
+    workload: Command,
 }
 
 impl ContainerData {
@@ -69,6 +70,7 @@ impl ContainerData {
     pub fn refusal(&self, pods: &[&str]) -> Remark {
         let (service, workload) = (&self.service, &self.workload);
         let folder = format!("./{service}-data");
+        let delete = suggest!("pontoon delete").followed_by(workload);
         let loss = if self.is_orphan {
             "removing the service would delete"
         } else {
@@ -90,12 +92,10 @@ impl ContainerData {
                 0 => folder.clone(),
                 _ => format!("{folder}-{}", position + 1),
             };
-            lines.push(self.copy_command(&format!("-n {} {pod}", self.namespace), &own));
+            lines.push(self.copy_command(&suggest!("-n {} {}", self.namespace, pod), &own));
         }
         if self.is_orphan {
-            lines.push(format!(
-                "After that, or to give the data up, run: pontoon delete {workload}"
-            ));
+            lines.push(format!("After that, or to give the data up, run: {delete}"));
         } else {
             let mounts = Vec::from_iter(self.paths.iter().map(|it| format!("{folder}{it}:{it}")));
             lines.push(format!(
@@ -105,18 +105,20 @@ impl ContainerData {
             if pods.len() > 1 {
                 lines.push("All replicas will share that folder. If each needs its own data, make one service for each folder.".to_owned());
             }
-            lines.push(format!(
-                "To give the data up, run: pontoon delete {workload}"
-            ));
+            lines.push(format!("To give the data up, run: {delete}"));
         }
         self.at.says(lines.join("\n"))
     }
 
-    fn copy_command(&self, source: &str, folder: &str) -> String {
+    fn copy_command(&self, source: &Command, folder: &str) -> String {
         // With the last dot, tar follows a VOLUME that is a symbolic link, and keeps the links in it.
-        let members = shell_words::join(self.paths.iter().map(|it| format!(".{it}/.")));
+        let members = self.paths.iter().map(|it| format!(".{it}/."));
+        let exec = suggest!("pontoon exec").followed_by(source);
         format!(
-            "  mkdir {folder} && pontoon exec {source} -- tar -cf - -C / {members} | sudo tar -xpf - --numeric-owner -C {folder}"
+            "  {mkdir} && {pack} | {unpack}",
+            mkdir = suggest!("mkdir {}", folder),
+            pack = suggest!(exec => "-- tar -cf - -C /").with_values(members),
+            unpack = suggest!("sudo tar -xpf - --numeric-owner -C {}", folder),
         )
     }
 }
@@ -157,12 +159,12 @@ impl StoredProject {
     /// The pod template of a service that may have data in its containers, if `next` does not have
     /// that service with the same image. It comes with the words for the workload in a command.
     #[must_use]
-    pub fn former_template(&self, name: &str, next: &Manifests) -> Option<(&Value, &str)> {
+    pub fn former_template(&self, name: &str, next: &Manifests) -> Option<(&Value, &Command)> {
         let old = self.services.get(name)?;
         let template = old.old_template.as_ref()?;
         let image = decode::<Pod<'_>>(template).image();
         let differs = next.images.get(name).is_none_or(|it| it.name != image);
-        differs.then_some((template, old.workload.as_str()))
+        differs.then_some((template, &old.workload))
     }
 
     /// What an apply of `next` would leave behind in the containers that it replaces or removes.

@@ -4,6 +4,7 @@ use crate::Manifests;
 use crate::node::Result;
 use crate::object::{Metadata, Object, PodSpec, Strings};
 use crate::render::GROUP_LABEL;
+use pontoon_types::internal::suggest;
 use pontoon_types::volume::local;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -85,7 +86,8 @@ impl Manifests {
                     "{name} must run with the PVC {claim} on the node {node}, but {obstacle}. \
                      Services that share a volume or a network namespace run on one node.\n\
                      Change the file, or move all volumes and pods off {node}: cordon the nodes that must not get them, run \
-                     `pontoon drain {node} --ignore-daemonsets --move-volumes`, and uncordon all"
+                     `{command}`, and uncordon all",
+                    command = suggest!("pontoon drain {} --ignore-daemonsets --move-volumes", node)
                 )));
             }
         }

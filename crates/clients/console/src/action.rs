@@ -4,7 +4,7 @@
 
 use crate::route::{Address, Form, Place};
 use crate::{debug, edit, limits, problem::Problem};
-use pontoon_diagnosis::internal::{Command, Object};
+use pontoon_diagnosis::internal::{Object, suggest};
 use serde_json::Value;
 
 #[derive(Debug, Clone)]
@@ -58,7 +58,7 @@ pub fn about(verb: &str, address: &Address) -> Vec<String> {
 
 /// A command as a POSIX shell takes it.
 pub fn line(words: &[String]) -> String {
-    Command::new(words).to_string()
+    suggest!("pontoon").with_argv(words).to_string()
 }
 
 /// Only for texts without names in them.

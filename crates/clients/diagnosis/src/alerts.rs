@@ -10,7 +10,6 @@ pub use crate::compat::Alert;
 
 use crate::{
     Subject,
-    command::Command,
     finding::Finding,
     lookup::Lookup,
     object::{ConfigMap, Kind as _},
@@ -18,6 +17,7 @@ use crate::{
     wording::State,
 };
 use jiff::{SignedDuration, Timestamp};
+use pontoon_types::internal::suggest;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -106,7 +106,7 @@ pub(crate) fn finding(look: &Lookup<'_>, namespace: &str) -> Option<Finding> {
     let records = look.separate().list(ConfigMap::NAME, NAMESPACE, &named)?;
     let record: &ConfigMap = records.named(NAMESPACE, NAME)?;
     let failure = record.spec.data.as_ref()?.get(FAILURE)?;
-    let edit = Command::new(["-n", NAMESPACE, "edit", &format!("secret/{NAME}")]);
+    let edit = suggest!("pontoon -n {} edit secret/{}", NAMESPACE, NAME);
     let verdict = Verdict::unhealthy(State::alerts_not_delivered(failure)).next(edit);
     (!failure.is_empty()).then(|| verdict.about(Subject::new("Secret", NAMESPACE, NAME)))
 }

@@ -12,6 +12,7 @@ use crate::{
     verdict::Verdict,
     wording::{Evidence, State},
 };
+use pontoon_types::internal::suggest;
 use serde::Deserialize;
 
 /// The `apiVersion` and `kind` of these queries. The API serves no such kind.
@@ -76,7 +77,7 @@ pub(crate) fn of_claim(look: &Lookup<'_>, mut verdict: Verdict, claim: &Head) ->
 pub(crate) fn node_restore(look: &Lookup<'_>, namespace: &str, node: &str) -> Option<Command> {
     let mut claims = statuses(look, namespace)?.iter::<Backup>();
     let is_advised = !node.is_empty() && claims.any(|it| it.spec.restorable_node == node);
-    is_advised.then(|| Command::new(["restore", &format!("node/{node}")]))
+    is_advised.then(|| suggest!("pontoon restore node/{}", node))
 }
 
 /// Whether the cluster is known to have no target.

@@ -16,6 +16,7 @@ use crate::{
 };
 use jiff::Timestamp;
 use pontoon_api::batch::{Schedule, time_zone};
+use pontoon_types::internal::suggest;
 
 pub(crate) fn job(look: &Lookup<'_>, job: &Job) -> Verdict {
     let counts = JobCounts {
@@ -155,14 +156,14 @@ fn schedule(cron: &CronJob, now: Timestamp) -> Verdict {
             let state = State::last_run_failed(verdict.state.clone());
             verdict = verdict.but(state.clone()).began(last);
             verdict.state = state;
-            verdict = verdict.next(cron.command(&["get", "jobs"]));
+            verdict = verdict.next(cron.command(suggest!("pontoon get jobs")));
         }
         None => {}
         success => verdict = verdict.because(Evidence::last_success(Age::of(success, now))),
     }
     verdict
         .because(active.map(|job| Evidence::active_run(job, policy)))
-        .next(active.map(|job| cron.command(&["why", &format!("job/{job}")])))
+        .next(active.map(|job| cron.command(suggest!("pontoon why job/{}", job))))
 }
 
 /// A failure is history when it is old, or a later run has succeeded. Compose's dependents still wait.

@@ -7,7 +7,6 @@ pub(crate) mod volumes;
 use crate::{
     Subject,
     collection::Key,
-    command::Command,
     finding::Level,
     lookup::Lookup,
     object::{Items as _, Kind as _, PersistentVolumeClaim as Claim, Pod, StorageClass, Text as _},
@@ -16,6 +15,7 @@ use crate::{
     wording::{Evidence, State},
 };
 use pontoon_api::volume::{SELECTED_NODE, local};
+use pontoon_types::internal::suggest;
 
 /// The annotation by which the controller asks an external provisioner for a volume.
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
@@ -24,7 +24,7 @@ pub(crate) fn verdict(look: &Lookup<'_>, claim: &Claim) -> Verdict {
     match claim.status.phase.text() {
         "Bound" => bound::verdict(look, claim),
         "Lost" => Verdict::unhealthy(State::volume_lost(claim.spec.volume_name.text()))
-            .next(Command::new(["get", "persistentvolumes"])),
+            .next(suggest!("pontoon get persistentvolumes")),
         _ => unbound(look, claim),
     }
 }
@@ -53,7 +53,7 @@ fn pending(look: &Lookup<'_>, claim: &Claim) -> Verdict {
     let latest = look.events(claim).next();
     let message = latest.map_or("", |it| it.message());
     let waits = |state| Verdict::unhealthy(state).quoting(message);
-    let volumes = Command::new(["get", "persistentvolumes"]);
+    let volumes = suggest!("pontoon get persistentvolumes");
     match claim.spec.volume_name.text() {
         "" if class.is_empty() => return waits(State::NoVolumeFits).next(volumes),
         "" => {}
@@ -71,7 +71,7 @@ fn pending(look: &Lookup<'_>, claim: &Claim) -> Verdict {
         Some(None) => Verdict::unhealthy(State::storage_class_missing(class))
             .involving(Subject::new("StorageClass", "", class))
             .because(Evidence::ClassIsImmutable)
-            .next(Command::new(["get", "storageclasses"])),
+            .next(suggest!("pontoon get storageclasses")),
         _ if latest.is_some_and(|it| it.is_warning()) => waits(State::provisioning_failed(class)),
         Some(Some(class)) if is_due(class) => waits(State::provisioning(&class.spec.provisioner)),
         Some(_) if let Some(refusal) = too_large(look, claim) => {
@@ -121,7 +121,7 @@ pub(crate) fn blocking(look: &Lookup<'_>, pod: &Pod) -> Option<Verdict> {
         let Some(claim) = look.get::<Claim>(&pod.namespace, &name)? else {
             let verdict = Verdict::unhealthy(State::pod_claim_missing(&name))
                 .involving(Subject::new(Claim::NAME.1, &pod.namespace, &name));
-            return Some(verdict.next(pod.command(&["get", "persistentvolumeclaims"])));
+            return Some(verdict.next(pod.command(suggest!("pontoon get persistentvolumeclaims"))));
         };
         let own = match claim.status.phase.text() {
             _ if claim.is_deleted() => Verdict::unhealthy(State::Deleting),

@@ -64,7 +64,7 @@ pub(crate) fn finding(look: &Lookup<'_>, object: &Object) -> Finding {
     finding.acknowledged =
         crate::acknowledgement::record(look, head, &finding).map(|it| it.terms());
     if finding.acknowledged.is_some() {
-        let is_done = |it: &Next| matches!(it, Next::Command(it) if it.acknowledges());
+        let is_done = |it: &Next| matches!(it, Next::Command(it) if it.verb() == Some("ack"));
         finding.next.retain(|it| !is_done(it));
     }
     finding.is_on_trial = is_calm && rollout::holds_canary(head) && finding.unchecked.is_empty();

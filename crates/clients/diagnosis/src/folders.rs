@@ -2,7 +2,6 @@
 
 use crate::{
     Subject,
-    command::Command,
     finding::{Finding, Level},
     lookup::Lookup,
     object::{ConfigMap, Kind as _},
@@ -10,6 +9,7 @@ use crate::{
     wording::State,
 };
 use pontoon_api::manifest::FOLDERS;
+use pontoon_types::internal::suggest;
 
 #[derive(serde::Deserialize)]
 struct Inventory {
@@ -33,6 +33,6 @@ fn finding((member, inventory): (&String, &String)) -> Option<Finding> {
             .raise(Level::AtRisk, State::ManifestsNotApplied)
             .quoting(problem)
     });
-    let verdict = verdict.fault()?.next(Command::new(["cluster", "members"]));
+    let verdict = verdict.fault()?.next(suggest!("pontoon cluster members"));
     Some(verdict.about(Subject::new("Server", "", member)))
 }

@@ -109,6 +109,7 @@ pub mod internal {
         wait::progress::Progress,
         wording::*,
     };
+    pub use pontoon_types::internal::suggest;
 }
 
 #[cfg(test)]

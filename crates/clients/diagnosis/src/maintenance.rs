@@ -2,7 +2,6 @@
 
 use crate::{
     Subject,
-    command::Command,
     finding::{Finding, Level},
     limits::UNFINISHED_UPGRADE_SECONDS,
     lookup::Lookup,
@@ -13,6 +12,7 @@ use crate::{
 use pontoon_types::internal::reports::{
     MAINTENANCE_KIND, MAINTENANCE_NOTICE, UPGRADE_INCOMPLETE, UPGRADE_UNFINISHED,
 };
+use pontoon_types::internal::suggest;
 
 /// Whoever may not read the leader's notice is not told.
 pub(crate) fn findings(look: &Lookup<'_>, scope: &str) -> Option<Vec<Finding>> {
@@ -31,19 +31,26 @@ pub(crate) fn findings(look: &Lookup<'_>, scope: &str) -> Option<Vec<Finding>> {
         .iter()
         .flatten()
         .filter_map(|(key, value)| {
-            let (run, state, flag) = match key.as_str() {
+            let (run, state, command) = match key.as_str() {
                 UPGRADE_UNFINISHED if is_recent => return None,
-                UPGRADE_UNFINISHED => ("upgrade", State::upgrade_unfinished(value), "--finish"),
-                UPGRADE_INCOMPLETE => ("upgrade", State::upgrade_incomplete(value), "--status"),
+                UPGRADE_UNFINISHED => (
+                    "upgrade",
+                    State::upgrade_unfinished(value),
+                    suggest!("pontoon cluster upgrade --finish"),
+                ),
+                UPGRADE_INCOMPLETE => (
+                    "upgrade",
+                    State::upgrade_incomplete(value),
+                    suggest!("pontoon cluster upgrade --status"),
+                ),
                 run @ ("upgrade" | "reboot") => (
                     run,
                     State::maintenance_stopped(value.trim_end_matches('.')),
-                    "--status",
+                    suggest!("pontoon cluster {} --status", run),
                 ),
                 _ => return None,
             };
-            let verdict =
-                Verdict::at(Level::AtRisk, state).next(Command::new(["cluster", run, flag]));
+            let verdict = Verdict::at(Level::AtRisk, state).next(command);
             Some(verdict.about(Subject::new(MAINTENANCE_KIND, "", run)))
         });
     Some(findings.collect())

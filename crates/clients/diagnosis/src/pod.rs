@@ -27,6 +27,7 @@ use crate::{
     verdict::Verdict,
     wording::{Evidence, Probe, State},
 };
+use pontoon_types::internal::suggest;
 
 /// No node has it. Its pod only holds the PVCs that `--take-over` fills.
 const TAKE_OVER_IMAGE: &str = "compose.invalid/take-over:none";
@@ -144,7 +145,7 @@ fn troubled(look: &Lookup<'_>, pod: &Pod) -> Option<Verdict> {
         "CreateContainerConfigError" if upstream::lacks_object(message) => {
             let verdict = Verdict::unhealthy(State::config_missing(container)).quoting(message);
             pod_sources::named(verdict, pod, message)
-                .next(pod.command(&["get", "configmaps,secrets"]))
+                .next(pod.command(suggest!("pontoon get configmaps,secrets")))
         }
         reason => Verdict::unhealthy(State::start_failed(container))
             .because(Evidence::reason(reason, message)),

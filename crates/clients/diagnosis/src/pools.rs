@@ -1,7 +1,6 @@
 //! Address pools that are in use, and whose active gateway is missing or has no hook.
 
 use crate::{
-    command::Command,
     finding::Finding,
     lookup::Lookup,
     object::{ConfigMap, Kind as _, Node, Service, Text as _},
@@ -9,6 +8,7 @@ use crate::{
     wording::State,
 };
 use pontoon_types::internal::public_address::{ACTIVE_GATEWAY, HOOK_FAILED, HookReason};
+use pontoon_types::internal::suggest;
 use pontoon_types::pool::{self, NAME, NAMESPACE};
 use std::net::IpAddr;
 
@@ -54,7 +54,7 @@ pub(crate) fn finding(look: &Lookup<'_>, scope: &str) -> Option<Finding> {
             Some(_) => verdict,
         };
     }
-    let labels = Command::new(["get", "nodes", "--show-labels"]);
+    let labels = suggest!("pontoon get nodes --show-labels");
     Some(
         verdict
             .fault()?

@@ -2,7 +2,6 @@
 
 use crate::{
     Subject,
-    command::Command,
     finding::{Finding, Level},
     lookup::Lookup,
     object::{ConfigMap, Kind as _},
@@ -10,6 +9,7 @@ use crate::{
     wording::State,
 };
 use pontoon_types::internal::public_address::{DNS_RECORDS, PROBLEMS};
+use pontoon_types::internal::suggest;
 
 /// Whoever may not read the leader's ConfigMap is not told.
 pub(crate) fn finding(look: &Lookup<'_>, scope: &str) -> Option<Finding> {
@@ -26,7 +26,7 @@ pub(crate) fn finding(look: &Lookup<'_>, scope: &str) -> Option<Finding> {
             .raise(Level::AtRisk, State::DnsRecordsStale)
             .quoting(problem)
     });
-    let edit = Command::new(["-n", namespace, "edit", &format!("secret/{name}")]);
+    let edit = suggest!("pontoon -n {} edit secret/{}", namespace, name);
     Some(
         verdict
             .fault()?

@@ -20,6 +20,7 @@ use crate::{
 };
 use k8s_openapi::api::core::v1::LoadBalancerIngress;
 use pontoon_api::{pool::GATEWAY, selector::LabelSelector};
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::traffic::{EXTERNAL_IP_CONFLICT, EXTERNAL_IPS, PROXY_NAME};
 use std::collections::BTreeSet;
 
@@ -160,7 +161,7 @@ fn without_endpoints(look: &Lookup<'_>, service: &Service, pods: Option<Vec<&Pod
     } else if pods.is_empty() {
         let verdict = verdict
             .because(Evidence::no_pod_matches(service.selector.to_string()))
-            .next(service.command(&["get", "pods", "--show-labels"]));
+            .next(service.command(suggest!("pontoon get pods --show-labels")));
         return match namesake_labels(look, service) {
             None if service.is_headless() || is_vacant_role(look, service) => {
                 unless_used(look, verdict, service)

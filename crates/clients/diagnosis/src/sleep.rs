@@ -1,7 +1,6 @@
 //! Deployments that sleep when idle, and the Services in front of them.
 
 use crate::{
-    command::Command,
     finding::Level,
     limits::SLEEP_ANSWER_SECONDS,
     lookup::Lookup,
@@ -11,6 +10,7 @@ use crate::{
     workload,
 };
 use pontoon_api::sleep::{CONDITION, SLEEP_AFTER};
+use pontoon_types::internal::suggest;
 
 /// Adds how it stands with sleep to the verdict on a Deployment that is rolled out.
 pub(crate) fn deployment(look: &Lookup<'_>, mut verdict: Verdict, it: &Deployment) -> Verdict {
@@ -35,7 +35,7 @@ pub(crate) fn deployment(look: &Lookup<'_>, mut verdict: Verdict, it: &Deploymen
             .raise(Level::Notice, State::SleepUnconfirmed)
             .quoting(message)
             .because(Evidence::IdleUnconfirmed)
-            .next(Command::new(["get", "nodes"])),
+            .next(suggest!("pontoon get nodes")),
         _ => verdict.because(Evidence::sleeps_when_idle(period)),
     }
 }

@@ -136,7 +136,7 @@ impl Verdict {
 
     /// Adds what a node or a server advises, if anything.
     pub(crate) fn advising(self, advice: &str) -> Self {
-        self.step(match Command::parse(advice) {
+        self.step(match crate::command::parse(advice) {
             Some(command) => Some(Next::Command(command)),
             None => (!advice.is_empty()).then(|| Next::Advice(advice.to_owned())),
         })

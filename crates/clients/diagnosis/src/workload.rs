@@ -5,7 +5,6 @@ pub(crate) mod level;
 use crate::{
     claim::replicas,
     collection::Key,
-    command::Command,
     finding::Level,
     limits::NAMED_COUNT,
     lookup::{Lookup, equalities},
@@ -18,6 +17,7 @@ use crate::{
     wording::{Demand, Evidence, Rollout, State},
 };
 use pontoon_api::rollout::{ON_CONFIG_CHANGE, ROLLED_BACK};
+use pontoon_types::internal::suggest;
 
 pub(crate) fn deployment(look: &Lookup<'_>, it: &Deployment) -> Verdict {
     let (pods, rollout) = (pods_of(look, it), rollout::deployment(it));
@@ -31,7 +31,8 @@ pub(crate) fn deployment(look: &Lookup<'_>, it: &Deployment) -> Verdict {
         return resting;
     }
     let sets = look.selected::<ReplicaSet>(it).unwrap_or_default();
-    let undo = previous_serves(&sets).then(|| it.command(&["rollout", "undo", &it.argument()]));
+    let undo = previous_serves(&sets)
+        .then(|| it.command(suggest!("pontoon rollout undo {}", it.argument())));
     let verdict = if let Some(message) = rollout::pull_failure(it) {
         let rollout = Rollout::images_missing(message);
         Verdict::unhealthy(State::RollingOut { rollout })
@@ -106,7 +107,7 @@ pub(crate) fn set(look: &Lookup<'_>, set: &Object) -> Verdict {
     let mut verdict = match &set.0 {
         _ if rollout.is_waiting() => Verdict::unhealthy(State::RollingOut { rollout }),
         Body::DaemonSet(it) if it.status.desired_number_scheduled == 0 => {
-            let nodes = Command::new(["get", "nodes", "--show-labels"]);
+            let nodes = suggest!("pontoon get nodes --show-labels");
             return Verdict::at(Level::Notice, State::NoSuitableNode)
                 .because(node_selector(set))
                 .next(nodes);

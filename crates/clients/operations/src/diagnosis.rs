@@ -127,12 +127,12 @@ pub async fn survey(session: &Session, namespace: &str) -> Result<Survey, Operat
 fn add_cluster_flags(session: &Session, finding: &mut Finding) {
     for next in &mut finding.next {
         if let Next::Command(command) = next {
-            command.add_flags(&session.cluster_flags);
+            command.add_flags_of(session.program());
         }
     }
     for evidence in &mut finding.evidence {
         if let Evidence::KeepPresentVolume { command } = evidence {
-            command.add_flags(&session.cluster_flags);
+            command.add_flags_of(session.program());
         }
     }
 }

@@ -15,6 +15,7 @@ use pontoon_diagnosis::{
     internal::{Finding, Survey},
 };
 use pontoon_identity::internal::ProcessorShare;
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -83,7 +84,7 @@ fn session(client: &Client) -> Session {
         namespace_is_given: false,
         variable: |_| None,
         now: jiff::Timestamp::now,
-        cluster_flags: Vec::new(),
+        program: suggest!("pontoon"),
     };
     Session::new(client.clone(), settings).confined()
 }

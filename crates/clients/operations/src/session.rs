@@ -26,8 +26,7 @@ pub struct Session {
     /// Reads the environment.
     pub variable: fn(&str) -> Option<String>,
     now: fn() -> Timestamp,
-    /// `--kubeconfig` and `--context`, as they were typed.
-    pub cluster_flags: Vec<String>,
+    program: Command,
     /// Set when the kubeconfig's certificate expires soon.
     pub expiry_warning: Option<String>,
     /// The text of `.env`, the only file that a confined session may have.
@@ -48,8 +47,8 @@ pub struct SessionSettings {
     pub variable: fn(&str) -> Option<String>,
     /// The clock.
     pub now: fn() -> Timestamp,
-    /// The flags that a suggested command needs to reach the same cluster.
-    pub cluster_flags: Vec<String>,
+    /// `pontoon` with the flags that a suggested command needs to reach the same cluster.
+    pub program: Command,
 }
 
 /// An object and its kind.
@@ -102,7 +101,7 @@ impl Session {
             namespace_is_given: settings.namespace_is_given,
             variable: settings.variable,
             now: settings.now,
-            cluster_flags: settings.cluster_flags,
+            program: settings.program,
             expiry_warning: None,
             dotenv: None,
             is_confined: false,
@@ -124,7 +123,7 @@ impl Session {
             client: self.client.clone(),
             namespace: namespace.to_owned(),
             namespace_is_given: true,
-            cluster_flags: self.cluster_flags.clone(),
+            program: self.program.clone(),
             dotenv: self.dotenv.clone(),
             expiry_warning: None,
             builtin: Catalog::builtin(),
@@ -145,8 +144,8 @@ impl Session {
     }
 
     /// The start of a suggested command, which then reaches the same cluster.
-    pub fn program(&self) -> Command {
-        Command::new(&self.cluster_flags)
+    pub const fn program(&self) -> &Command {
+        &self.program
     }
 
     /// The time.

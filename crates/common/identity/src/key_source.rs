@@ -2,6 +2,7 @@
 
 use crate::limits::{KEY_COMMAND_BYTES, KEY_COMMAND_POLL, KEY_COMMAND_TIMEOUT, KEY_FILE_BYTES};
 use crate::seal::Secret;
+use pontoon_types::internal::suggest;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
@@ -44,7 +45,11 @@ pub enum KeySourceError {
         source: io::Error,
     },
     /// Others may read the file.
-    #[error("{path} has mode {mode:04o}: other users could read the key; run: chmod 600 {path}", path = path.display())]
+    #[error(
+        "{path} has mode {mode:04o}: other users could read the key; run: {command}",
+        path = path.display(),
+        command = suggest!("chmod 600 {}", path.display())
+    )]
     Loose {
         /// Which file.
         path: PathBuf,

@@ -7,6 +7,7 @@
 
 use crate::certificate_summary::CertificateSummary;
 use jiff::Timestamp;
+use pontoon_types::internal::suggest;
 use rustls::{AlertDescription, CertificateError, Error};
 use rustls_pki_types::UnixTime;
 use std::{fmt, io};
@@ -394,8 +395,9 @@ fn another(summary: &CertificateSummary) -> String {
     match (summary.node(), &summary.member) {
         (Some(node), _) => format!(
             "its agent renews it with the node's key. If that is refused, \
-             join the node again: `pontoon cluster token create --role agent --node {node}` makes a token, and without \
-             enrolment.json in its data directory the agent uses it"
+             join the node again: `{command}` makes a token, and without \
+             enrolment.json in its data directory the agent uses it",
+            command = suggest!("pontoon cluster token create --role agent --node {}", node)
         ),
         (None, Some(_)) => "restart that server: it then makes a new certificate".into(),
         (None, None) => {

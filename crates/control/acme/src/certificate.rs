@@ -4,6 +4,7 @@ use crate::failure::Failure;
 use crate::wishes::Wish;
 use crate::{MANAGED, Store, secret};
 use jiff::Timestamp;
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use x509_parser::extensions::GeneralName;
@@ -70,7 +71,13 @@ pub(crate) fn secret_of(store: &dyn Store, wish: &Wish) -> Result<Value, Failure
     match store.secret(namespace, name) {
         Some(object) if secret::has_label(&object, MANAGED) => Ok(object),
         Some(_) => Err(Failure::new(format!(
-            "Pontoon did not make this Secret and leaves it alone. To hand it over, run `pontoon label -n {namespace} secret/{name} {MANAGED}=true`"
+            "Pontoon did not make this Secret and leaves it alone. To hand it over, run `{command}`",
+            command = suggest!(
+                "pontoon label -n {} secret/{} {}=true",
+                namespace,
+                name,
+                MANAGED
+            )
         ))),
         None => {
             let mut object = secret::blank(namespace, name, MANAGED);

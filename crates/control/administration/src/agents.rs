@@ -9,6 +9,7 @@ use pontoon_identity::authority::IssueError;
 use pontoon_identity::{Authorities, CertificateSummary, Identity, Role, Target};
 use pontoon_objects::VerbError;
 use pontoon_state::View;
+use pontoon_types::internal::suggest;
 
 /// What an agent says that wants to join.
 #[derive(Debug, Clone)]
@@ -78,8 +79,12 @@ impl Registrar {
             if bound.is_empty() && view.of::<Node>().find("", &request.node_name).is_some() {
                 return Err(RegistrarError::Denied(format!(
                     "there is a node {0} already: choose another name with --node-name, or make a token for it with \
-                     `pontoon cluster token create --role agent --node {0}`",
-                    request.node_name
+                     `{command}`",
+                    request.node_name,
+                    command = suggest!(
+                        "pontoon cluster token create --role agent --node {}",
+                        request.node_name
+                    )
                 )));
             }
             let (transaction, issued) = succession::take_name(&view, name, now)?;

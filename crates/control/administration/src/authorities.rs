@@ -22,6 +22,7 @@ use pontoon_objects::VerbError;
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::{self, Member, Record, Wish};
 use pontoon_state::{Transaction, View, level};
+use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -211,8 +212,9 @@ impl Registrar {
             .filter(|it| it.heard_ms.is_none_or(|ms| ms > AUTHORITIES_SILENT_MS));
         if let Some(member) = silent.next() {
             return Err(RegistrarError::Refused(format!(
-                "member {0} does not answer, and every server must take part: start it, or run `pontoon cluster remove {0}`",
-                member.id
+                "member {0} does not answer, and every server must take part: start it, or run `{command}`",
+                member.id,
+                command = suggest!("pontoon cluster remove {}", member.id)
             )));
         }
         Ok(Rotation {

@@ -10,6 +10,7 @@ use pontoon_identity::internal::KeyProof;
 use pontoon_identity::lifetime::{ADMINISTRATOR, BACKDATE};
 use pontoon_state::Transaction;
 use pontoon_state::records::{Record as _, Revocation};
+use pontoon_types::internal::suggest;
 use std::time::Duration;
 
 impl Registrar {
@@ -30,8 +31,9 @@ impl Registrar {
         let node = shown.node().unwrap_or_default();
         let denied = |why: &str| {
             RegistrarError::Denied(format!(
-                "{shown} {why}: make a token with `pontoon cluster token create --role agent --node {node}`, \
-                 remove enrolment.json from the agent's data directory, and join again"
+                "{shown} {why}: make a token with `{command}`, \
+                 remove enrolment.json from the agent's data directory, and join again",
+                command = suggest!("pontoon cluster token create --role agent --node {}", node)
             ))
         };
         let (view, now) = (self.view().await?, self.world.now());

@@ -7,6 +7,7 @@ use pontoon_identity::Role;
 use pontoon_identity::authority::Handed;
 use pontoon_state::records::{self, Member, Record as _, Wish};
 use pontoon_state::{Precondition, Transaction, View, level};
+use pontoon_types::internal::suggest;
 
 /// What a server says that wants to join.
 #[derive(Debug, Clone)]
@@ -169,7 +170,8 @@ impl Registrar {
         if let Some((id, _)) = twin {
             return Err(RegistrarError::Refused(format!(
                 "member {id} has the peer address {peer_address}: if this server takes its place, remove it first \
-                 (`pontoon cluster remove {id}`), else give this one another with --peer-advertise"
+                 (`{command}`), else give this one another with --peer-advertise",
+                command = suggest!("pontoon cluster remove {}", id)
             )));
         }
         let recorded = members.iter().map(|(id, _)| *id);

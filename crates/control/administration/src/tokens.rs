@@ -8,6 +8,7 @@ use pontoon_identity::token::{self, JoinToken, Role};
 use pontoon_objects::VerbError;
 use pontoon_state::records::{Record as _, Token};
 use pontoon_state::{Object, Precondition, Transaction, View};
+use pontoon_types::internal::suggest;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -141,29 +142,35 @@ impl Registrar {
         let Some((record, object)) = found else {
             return denied(format!(
                 "join token {} is not known here: it was revoked, or forgotten after it expired; make another with \
-                 `pontoon cluster token create --role {role}`",
-                token.id
+                 `{command}`",
+                token.id,
+                command = suggest!("pontoon cluster token create --role {}", role)
             ));
         };
         if record.role != role.as_str() {
             return denied(format!(
-                "join token {} is for {}, not for {}: make one with `pontoon cluster token create --role {role}`",
+                "join token {} is for {}, not for {}: make one with `{command}`",
                 token.id,
                 named(&record.role),
                 named(role.as_str()),
+                command = suggest!("pontoon cluster token create --role {}", role)
             ));
         }
         if is_over(&record, self.world.now()) {
             return denied(format!(
-                "join token {} expired at {}: make another with `pontoon cluster token create --role {role}`",
-                token.id, record.expires
+                "join token {} expired at {}: make another with `{command}`",
+                token.id,
+                record.expires,
+                command = suggest!("pontoon cluster token create --role {}", role)
             ));
         }
         if !record.used_by.is_empty() && record.attempt != token::hash(attempt.as_bytes()) {
             return denied(format!(
                 "join token {} was used already, by {}: a token works only once; make another with \
-                 `pontoon cluster token create --role {role}`",
-                token.id, record.used_by
+                 `{command}`",
+                token.id,
+                record.used_by,
+                command = suggest!("pontoon cluster token create --role {}", role)
             ));
         }
         Ok(Shown {

@@ -13,6 +13,7 @@ use pontoon_api::Resource as _;
 use pontoon_api::kinds::duration::human;
 use pontoon_state::records::Record as _;
 use pontoon_state::{Object, View};
+use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use std::collections::HashMap;
 
@@ -333,7 +334,7 @@ fn add_attempts(
 
 fn add_restore(status: &mut wire::ClaimBackup, restore: &Restore) {
     let from = format!("restored from backup {}", restore.source.backup);
-    let follow = format!("pontoon restore -n {}", status.namespace);
+    let follow = suggest!("pontoon restore -n {}", status.namespace).to_string();
     let summary = match (restore.error.as_str(), restore.waiting.as_str()) {
         (error, _) if restore.stage == Stage::GivenUp => {
             return status.notes.push(format!("It was not {from}: {error}."));

@@ -5,6 +5,7 @@
 
 use pontoon_release::internal::Failure;
 use pontoon_state::records::{MAINTENANCE, Record};
+use pontoon_types::internal::suggest;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -60,7 +61,8 @@ pub(crate) enum Cause {
     #[error("{0} no longer runs the new version")]
     Outdated(String),
     #[error(
-        "the {1} of {0} has crashed or was restarted since its upgrade: see `journalctl -u pontoon-{1}` there"
+        "the {1} of {0} has crashed or was restarted since its upgrade: see `{command}` there",
+        command = suggest!("journalctl -u pontoon-{}", .1)
     )]
     Restarted(String, String),
     #[error("there is a new fault: {0}")]

@@ -1,6 +1,7 @@
 //! A run as clients get it.
 
 use crate::run::{Cause, Goal, Machine, Run, Stage, State};
+use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1::{MaintenanceMachine, MaintenanceRun, maintenance_run};
 
 impl Run {
@@ -19,22 +20,28 @@ impl Run {
     }
 
     pub(crate) fn advice(&self) -> String {
-        let flags = match (&self.state, self.goal == Goal::Upgrade && self.is_open()) {
+        let (flag, effect) = match (&self.state, self.goal == Goal::Upgrade && self.is_open()) {
             (State::Running | State::Cancelling, _) => {
-                "--attach` follows it, and `--cancel` ends it"
+                ("attach", "follows it, and `--cancel` ends it")
             }
-            (State::Done, true) => {
-                "--finish` makes it final. Until then, `--undo` returns to the old version"
-            }
+            (State::Done, true) => (
+                "finish",
+                "makes it final. Until then, `--undo` returns to the old version",
+            ),
             (State::Done, false) => return String::new(),
-            (_, true) => "--resume` continues it, and `--undo` returns to the old version",
-            (State::Cancelled, false) => "--resume` continues it",
-            (State::Stopped(Cause::Outdated(_)), false) if self.goal == Goal::Finish => {
-                "--resume` finishes the other machines. Then upgrade with the same release again"
-            }
-            (State::Stopped(_), false) => "--resume` tries again, and `--cancel` ends it",
+            (_, true) => (
+                "resume",
+                "continues it, and `--undo` returns to the old version",
+            ),
+            (State::Cancelled, false) => ("resume", "continues it"),
+            (State::Stopped(Cause::Outdated(_)), false) if self.goal == Goal::Finish => (
+                "resume",
+                "finishes the other machines. Then upgrade with the same release again",
+            ),
+            (State::Stopped(_), false) => ("resume", "tries again, and `--cancel` ends it"),
         };
-        format!("`pontoon cluster {} {flags}.", self.name())
+        let command = suggest!("pontoon cluster {} --{}", self.name(), flag);
+        format!("`{command}` {effect}.")
     }
 
     pub(crate) fn message(&self) -> MaintenanceRun {

@@ -5,6 +5,7 @@
 //! A file in another encoding does not say which, so that it is refused and not guessed at. Request
 //! bodies are not files: they are UTF-8 or wrong.
 
+use crate::internal::suggest;
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use std::borrow::Cow;
@@ -18,7 +19,8 @@ pub enum EncodingError {
     /// A line has bytes that are not UTF-8, and the file marks no other encoding.
     #[error(
         "line {line} is not UTF-8. The file looks like {encoding}: save it as UTF-8, or convert it with \
-         `iconv -f {encoding} -t UTF-8`"
+         `{command}`",
+        command = suggest!("iconv -f {} -t UTF-8", encoding)
     )]
     Other {
         /// The first line that is not UTF-8, from 1.

@@ -4,6 +4,7 @@ use crate::client;
 use crate::gateway::Shared;
 use crate::limits::{ACCEPT_PAUSE, BACKLOG_COUNT, DEAD_PEER_TIMEOUT, PORTS_COUNT};
 use crate::udp::{UdpPorts, is_udp};
+use pontoon_types::internal::suggest;
 use socket2::{Domain, Socket, TcpKeepalive, Type};
 use std::collections::{BTreeMap, btree_map::Entry};
 use std::io;
@@ -161,7 +162,8 @@ impl Placement {
         let real = self.moved(port).map_or(port, |moved| moved.port());
         let why = match error.kind() {
             io::ErrorKind::AddrInUse => format!(
-                "another program listens on it (`ss -ltnp sport = {real}` names it). End that program"
+                "another program listens on it (`{command}` names it). End that program",
+                command = suggest!("ss -ltnp sport = {}", real)
             ),
             io::ErrorKind::PermissionDenied => "only root may listen on it. Run as root".to_owned(),
             _ => return format!("port {real} cannot be opened: {error}"),

@@ -2,6 +2,7 @@
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
+use pontoon_types::internal::suggest;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -32,7 +33,8 @@ pub fn share(path: &Path) -> io::Result<()> {
     {
         let point = point.display();
         return Err(io::Error::other(format!(
-            "{point} is not a shared mount; run `mount --make-rshared {point}` on the node"
+            "{point} is not a shared mount; run `{command}` on the node",
+            command = suggest!("mount --make-rshared {}", point)
         )));
     }
     if *point != path {

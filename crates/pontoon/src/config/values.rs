@@ -5,6 +5,7 @@ use super::settings::{self, Role, Setting};
 use super::{ConfigError, file};
 use clap::ArgMatches;
 use pontoon_types::internal::duration::parse_or_seconds;
+use pontoon_types::internal::suggest;
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::ops::RangeInclusive;
@@ -78,7 +79,8 @@ impl Values {
                 && !setting.is_for(role)
             {
                 warnings.push(format!(
-                    "{name} (from {from}) is not a setting of `pontoon {command}`"
+                    "{name} (from {from}) is not a setting of `{verb}`",
+                    verb = suggest!("pontoon {}", command)
                 ));
             }
             let in_variable = environment(&variable).filter(|value| !value.is_empty());

@@ -11,6 +11,7 @@ use pontoon_detached::Home;
 use pontoon_dns::process::{Feed, Supervisor};
 use pontoon_dns::zone::Origin;
 use pontoon_network::dataplane::Dataplane;
+use pontoon_types::internal::suggest;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -163,7 +164,8 @@ impl Listener {
             let cause = error.root_cause().downcast_ref::<std::io::Error>();
             let next = match cause.map(std::io::Error::kind) {
                 Some(std::io::ErrorKind::AddrInUse) => format!(
-                    " Next: have the program that `ss -lntup sport = :{port}` shows on the node listen on single addresses."
+                    " Next: have the program that `{command}` shows on the node listen on single addresses.",
+                    command = suggest!("ss -lntup sport = :{}", port)
                 ),
                 _ => String::new(),
             };

@@ -4,23 +4,27 @@
 
 use crate::files::files;
 use pontoon_tests::root;
+use regex::Regex;
 use std::fs;
 
 /// The first words of commands that change nothing by themselves. `edit` writes only what the
 /// operator types, so the scenario `typos` stands for all its places.
 const READING: &[&str] = &[
-    "-n edit",
+    "-n {} edit",
     "backup list",
     "cluster check",
     "cluster members",
     "cluster status",
+    "cluster upgrade --status",
+    "cluster {} --status",
     "describe",
     "dmesg",
     "edit",
     "get",
     "history",
     "ip route get",
-    "ip rule; ip route show",
+    "ip route show",
+    "journalctl",
     "logs",
     "nft -a list",
     "nft list",
@@ -38,38 +42,73 @@ const TESTED: &[(&str, &str)] = &[
     ("backup check", "damaged_backup"),
     ("backup check", "damaged_backup"),
     ("backup now --wait", "failed_backup"),
-    ("backup rehearse {name}", "failed_rehearsal"),
+    ("backup rehearse {}", "failed_rehearsal"),
     ("backup target --take-over", "restored_cluster"),
     ("backup target --take-over", "restored_cluster"),
     (
-        "cluster",
+        "cluster upgrade --finish",
         "the_only_server_upgrades_itself_and_a_node_and_finishes",
     ),
     ("patch", "wrong_target_port"),
-    ("restore", "lost_node"),
-    ("restore node/{node}", "lost_node"),
-    ("restore {name} -n {namespace}", "lost_node"),
-    ("rollout undo", "stuck_rollout"),
-    ("rollout restart", "wrong_setting"),
-    ("rollout restart", "unread_setting"),
-    ("undo", "deleted_service"),
+    ("restore node/{}", "lost_node"),
+    ("restore node/{}", "lost_node"),
+    ("restore {} -n {}", "lost_node"),
+    ("rollout undo {}", "stuck_rollout"),
+    ("rollout restart {} -n {}", "wrong_setting"),
+    ("rollout restart {} -n {}", "unread_setting"),
+    ("undo {} --yes", "deleted_service"),
 ];
 
 /// These are not printed as a `Next:` line that a shell can run.
 const NOT_RUNNABLE: &[&str] = &[
     // In evidence or in an error.
-    "label pv",
+    "cluster remove {}",
+    "cluster remove {}",
+    "cluster token create --role agent --node {}",
+    "cluster token create --role agent --node {}",
+    "cluster token create --role {}",
+    "cluster token create --role {}",
+    "cluster token create --role {}",
+    "cluster token create --role {}",
+    "cluster {} --{}",
+    "delete node {}",
+    "delete node {}",
+    "delete node {}",
+    "delete node {}",
+    "delete pod {} -n {} --force",
+    "delete pv {}",
+    "drain {} --move-volumes",
+    "kubectl annotate namespace {} {}={}",
+    "kubectl edit {} {}",
+    "kubectl label namespace {} {}=allowed",
+    "kubectl label namespace {} {}={} --overwrite",
+    "label -n {} secret/{} {}=true",
+    "label pv {} {}-",
+    "restore namespace/{} --backup {}",
+    "restore namespace/{} --backup {} --as NAME",
+    "restore node/{}",
+    "restore node/{}",
     "restore pvc/{} -n {}",
-    "restore pvc/{name} -n {namespace}",
+    "restore pvc/{} -n {}",
+    "restore pvc/{} -n {} --hand-over",
     "volume move",
     "volume replicate",
-    "volume replicate {claim} -n {namespace}",
+    "volume replicate {} -n {}",
     // Parts of sentences about repairing a machine.
-    "e2fsck -f {target}",
-    "kubectl edit node {node} --subresource status",
-    "label namespace kube-system {LABEL}={OFF} --overwrite",
-    "label node {node}",
+    "e2fsck -f {}",
+    "echo {}",
+    "firewall-cmd --permanent --zone=trusted --add-source={}",
+    "kubectl edit node {} --subresource status",
+    "label namespace kube-system {}={} --overwrite",
+    "label node {}",
     "modprobe wireguard",
+    "mount --make-rshared {}",
+    "sudo apt-get install {}",
+    "sudo chmod 0666 {}",
+    "sudo dnf install {}",
+    "sudo sysctl -w {}=0",
+    "sudo sysctl -w {}={}",
+    "sudo usermod",
     "sysctl -w net.ipv4.ip_forward=1",
     "sysctl -w net.netfilter.nf_conntrack_max={}",
 ];
@@ -101,24 +140,31 @@ fn quoted(text: &str, quote: char) -> Vec<&str> {
     text.split(quote).skip(1).step_by(2).collect()
 }
 
+/// The template of each `suggest!` that begins a command, and the code without these.
+fn templates(source: &str) -> (Vec<String>, String) {
+    let call = Regex::new(r#"suggest!\(\s*"(?:pontoon )?([^"]*)""#).unwrap();
+    let all = call.captures_iter(source).map(|it| it[1].to_owned());
+    (all.collect(), call.replace_all(source, "").into())
+}
+
 fn built_commands(source: &str) -> Vec<String> {
-    ["Command::new(", "Command::program(", ".command(", ".verb("]
-        .into_iter()
-        .flat_map(|call| after(source, call, &['(', ')', ']']))
-        .map(|arguments| quoted(arguments, '"').join(" "))
-        .collect()
+    let verbs = after(source, ".verb(\"", &['"']);
+    let mut all = templates(source).0;
+    all.extend(verbs.into_iter().map(str::to_owned));
+    all
 }
 
 fn advised_commands(source: &str) -> Vec<String> {
-    let mut all = after(source, "\"pontoon ", &['"']);
-    all.extend(after(source, "Next: pontoon ", &['"']));
-    for sentence in after(source, "Next: ", &['"']) {
-        all.extend(quoted(sentence, '`'));
+    let (mut all, rest) = templates(source);
+    let mut fixed = after(&rest, "\"pontoon ", &['"']);
+    fixed.extend(after(&rest, "Next: pontoon ", &['"']));
+    for sentence in after(&rest, "Next: ", &['"']) {
+        fixed.extend(quoted(sentence, '`'));
     }
-    Vec::from_iter(
-        all.iter()
-            .map(|it| it.trim_start_matches("pontoon ").to_owned()),
-    )
+    // A placeholder stands for one of the templates.
+    let fixed = fixed.into_iter().filter(|it| !it.contains('{'));
+    all.extend(fixed.map(|it| it.trim_start_matches("pontoon ").to_owned()));
+    all
 }
 
 #[test]

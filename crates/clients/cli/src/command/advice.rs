@@ -6,6 +6,7 @@ use clap::{
     error::{ContextKind, ContextValue, ErrorKind},
 };
 use pontoon_api::kinds;
+use pontoon_types::internal::suggest;
 
 /// What kubectl has and this program lacks. Each line has a verb, then its flags and subcommands.
 /// `kubectl` stands for no verb, and `*` for no verb and all listed ones.
@@ -85,23 +86,24 @@ pub(crate) fn hint(command: &Command, error: &clap::Error, words: &[String]) -> 
     }
     match error.kind() {
         ErrorKind::InvalidSubcommand if verb.is_none() && names_a_kind(word) => {
-            Some(format!("pontoon get {word}"))
+            Some(suggest!("pontoon get {}", word).to_string())
         }
         ErrorKind::UnknownArgument => {
             let verb = verb?;
             match verb.as_str() {
                 "exec" if !word.starts_with('-') => {
                     let at = words.iter().position(|typed| typed == word)?;
-                    Some(format!(
-                        "write the command after --: pontoon {} -- {}",
-                        words[..at].join(" "),
-                        words[at..].join(" ")
-                    ))
+                    let exec = suggest!("pontoon").with_argv(&words[..at]);
+                    let command = suggest!(exec => "--").with_argv(&words[at..]);
+                    Some(format!("write the command after --: {command}"))
                 }
                 "apply" | "create" | "delete" | "diff" | "plan" | "replace"
                     if std::path::Path::new(word).exists() =>
                 {
-                    Some(format!("files are named with -f: pontoon {verb} -f {word}"))
+                    Some(format!(
+                        "files are named with -f: {command}",
+                        command = suggest!("pontoon {} -f {}", verb, word)
+                    ))
                 }
                 _ => None,
             }

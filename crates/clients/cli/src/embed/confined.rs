@@ -11,6 +11,7 @@ use crate::{
     globals::{Globals, Surroundings},
 };
 use clap::{Args as _, Command, FromArgMatches as _, Subcommand as _, error::ErrorKind};
+use pontoon_types::internal::suggest;
 use std::{io, sync::mpsc};
 
 /// The verbs that need nothing of this machine.
@@ -171,7 +172,10 @@ pub(crate) fn parse(words: &[String]) -> Result<(Subcommand, Invocation), clap::
         other => other.map_or("", |(verb, _)| verb).to_owned(),
     };
     if !CONFINED_VERBS.contains(&verb.as_str()) {
-        let message = format!("`pontoon {verb}` runs only on the command line");
+        let message = format!(
+            "`{command}` runs only on the command line",
+            command = suggest!("pontoon {}", verb)
+        );
         return Err(clap::Error::raw(ErrorKind::InvalidSubcommand, message));
     }
     let invocation = Invocation::read(&matches, CONFINED)?;

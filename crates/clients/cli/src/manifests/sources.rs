@@ -4,6 +4,7 @@ use super::FileArgs;
 use crate::{console::Console, error::CliError, limits};
 use pontoon_compose_client::internal::is_compose;
 use pontoon_operations::internal::{Session, files};
+use pontoon_types::internal::suggest;
 use std::{
     ffi::OsStr,
     io,
@@ -168,10 +169,10 @@ async fn output(
         let mut stdout = stdout.take(limit.saturating_add(1));
         stdout.read_to_end(&mut bytes).await.map_err(wrong)?;
     }
-    let line = arguments.join(" ");
+    let line = suggest!("{}", program).with_argv(arguments.iter().copied());
     if bytes.len() > limit {
         return Err(CliError::usage(format!(
-            "`{program} {line}` printed more than the {} MiB that a command reads",
+            "`{line}` printed more than the {} MiB that a command reads",
             limits::MANIFEST_BYTES >> 20
         )));
     }
@@ -179,8 +180,6 @@ async fn output(
     if status.success() {
         Ok(Some(bytes))
     } else {
-        Err(CliError::usage(format!(
-            "`{program} {line}` failed: {status}"
-        )))
+        Err(CliError::usage(format!("`{line}` failed: {status}")))
     }
 }

@@ -77,6 +77,29 @@ async fn what_owns_a_claim_is_not_pruned() {
 }
 
 #[tokio::test]
+async fn the_name_of_a_kept_object_is_quoted_in_the_command_that_deletes_it() {
+    let at = Harness::new().await;
+    at.run_with(PRUNE, &maps("a")).await.fine();
+    let uid = &at.cluster.get("configmaps", "default", "a").unwrap()["metadata"]["uid"];
+    let owner = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "a", "uid": uid});
+    let mut files = maps("a");
+    for name in ["a; echo x", "b\u{1b}c"] {
+        let role = json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role",
+            "metadata": {"name": name, "ownerReferences": [owner]}});
+        files += &format!("{role}\n---\n");
+    }
+    at.run_with(PRUNE, &files).await.succeeded();
+    let told = at.run_with(PRUNE, &maps("a")).await.errors;
+    for word in [
+        "'role.rbac.authorization.k8s.io/a; echo x'",
+        r"$'role.rbac.authorization.k8s.io/b\033c'",
+    ] {
+        assert_contains(&told, &format!(" delete {word} -n default\n"));
+    }
+    assert!(!told.contains('\u{1b}'), "{told:?}");
+}
+
+#[tokio::test]
 async fn a_set_is_never_applied_in_parts() {
     let at = Harness::new().await;
     let large = maps("abcde").replace("---", &format!("data: {{k: {}}}\n---", "x".repeat(900_000)));

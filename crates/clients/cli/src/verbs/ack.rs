@@ -9,6 +9,7 @@ use pontoon_diagnosis::{
 };
 use pontoon_operations::internal::{Resource, Session, diagnosis, servers::visible_faults};
 use pontoon_types::internal::ACKNOWLEDGED;
+use pontoon_types::internal::suggest;
 use serde_json::json;
 use std::time::Duration;
 
@@ -96,13 +97,8 @@ impl AckArgs {
             Some(subject) => subject.kind.to_lowercase(),
             None => holder.resource.qualified_plural(),
         };
-        let mut undo =
-            session
-                .program()
-                .args(["ack", &format!("{kind}/{}", named.name), "--remove"]);
-        if !named.namespace.is_empty() {
-            undo = undo.args(["-n", named.namespace.as_str()]);
-        }
+        let undo = suggest!(session.program() => "ack {}/{} --remove", kind, named.name)
+            .in_namespace(&named.namespace);
         console.line(&format!("To undo: {undo}"))?;
         Ok(exit::OK)
     }

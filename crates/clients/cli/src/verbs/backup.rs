@@ -19,6 +19,7 @@ use pontoon_client::internal::messages::{self as wire, BackupSummary, VolumeBack
 use pontoon_client::internal::{Backups, transcode};
 use pontoon_client::messages as released;
 use pontoon_operations::internal::Session;
+use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 
 /// What there is to do with backups.
@@ -103,8 +104,10 @@ impl Backup {
                 lacking.retain(|it| it.failed > 0);
                 if let Some(last) = lacking.last() {
                     console.line(&format!(
-"In {} of the backups, copies have failed or are gone: see `pontoon backup list {}`.",
-lacking.len(), last.id))?;
+                        "In {} of the backups, copies have failed or are gone: see `{command}`.",
+                        lacking.len(),
+                        command = suggest!("pontoon backup list {}", last.id)
+                    ))?;
                 }
                 Ok(exit::OK)
             }

@@ -28,6 +28,7 @@ use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{
     Found, Session, Subject, controller_reference, metadata, watching,
 };
+use pontoon_types::internal::suggest;
 use pontoon_types::{internal::container_options::KEEP_WRITABLE_LAYER, volume::annotation};
 use serde_json::json;
 use std::time::Duration;
@@ -173,7 +174,7 @@ impl DrainArgs {
         Err(CliError::DrainBlocked {
             node: node.to_owned(),
             blocked,
-            undo: session.program().args(["uncordon", node]),
+            undo: suggest!(session.program() => "uncordon {}", node),
         })
     }
 
@@ -277,8 +278,9 @@ impl Eviction {
                 return Err(CliError::hinted(
                     format!("timed out waiting until pod {namespace}/{name} is gone"),
                     format!(
-                        "`{pontoon} why pod/{name} -n {namespace}` says what it waits for",
-                        pontoon = session.program()
+                        "`{command}` says what it waits for",
+                        command =
+                            suggest!(session.program() => "why pod/{} -n {}", name, namespace)
                     ),
                 ));
             }

@@ -6,6 +6,7 @@ use pontoon_api::schema::{Definitions, REFERENCE};
 use pontoon_api::{KindRef, Revision};
 use pontoon_custom::Definition;
 use pontoon_operations::internal::{Catalog, Session};
+use pontoon_types::internal::suggest;
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
@@ -87,7 +88,10 @@ impl ExplainArgs {
             schema = types.field(schema, field).ok_or_else(|| {
                 CliError::hinted(
                     format!("field {field:?} does not exist"),
-                    format!("`pontoon explain {word} --recursive` lists every field"),
+                    format!(
+                        "`{command}` lists every field",
+                        command = suggest!("pontoon explain {} --recursive", word)
+                    ),
                 )
             })?;
             last = Some(field);

@@ -14,6 +14,7 @@ use futures::{
 use pontoon_client::{ClientError, messages::LogsRequest};
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, pods};
+use pontoon_types::internal::suggest;
 use std::time::Duration;
 
 #[allow(deprecated)]
@@ -231,8 +232,8 @@ impl LogsArgs {
             return Err(CliError::hinted(
                 format!("no pods found for {}/{name}", resource.qualified_kind()),
                 format!(
-                    "`pontoon why {}/{name}` explains it",
-                    resource.qualified_kind()
+                    "`{command}` explains it",
+                    command = suggest!("pontoon why {}/{}", resource.qualified_kind(), name)
                 ),
             ));
         }

@@ -9,6 +9,7 @@ use futures::{
 use pontoon_client::streams::ForwardError;
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Resource, Session, pods};
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use tokio::net::{TcpListener, TcpStream};
@@ -54,7 +55,10 @@ impl PortForwardArgs {
                 format!(
                     "unable to forward port because pod is not running. Current status={phase}"
                 ),
-                format!("`pontoon why pod/{}` explains it", fields::name(&pod)),
+                format!(
+                    "`{command}` explains it",
+                    command = suggest!("pontoon why pod/{}", fields::name(&pod))
+                ),
             ));
         }
         let whole = session.get(&resource, &name).await?.value;

@@ -14,6 +14,7 @@ use pontoon_client::internal::messages::{
     CancelRestoreRequest, ClaimBackup, RestoreItem, RestorePlan, RestoreProgress, RestoreRequest,
 };
 use pontoon_operations::internal::{Session, backup_status};
+use pontoon_types::internal::suggest;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How the name of a host path begins. It is no kind of the API.
@@ -243,7 +244,9 @@ fn preview(plan: &RestorePlan, namespace: &str) -> String {
 fn object(item: &RestoreItem, namespace: &str) -> String {
     let (kind, name) = (item.kind.to_lowercase(), &item.name);
     match namespace {
-        "" if !item.namespace.is_empty() => format!("{kind}/{name} -n {}", item.namespace),
+        "" if !item.namespace.is_empty() => {
+            suggest!("{}/{} -n {}", kind, name, item.namespace).to_string()
+        }
         _ => format!("{kind}/{name}"),
     }
 }

@@ -7,6 +7,7 @@ use super::written::DryRun;
 use crate::{console::Console, error::CliError, exit, manifests::Manifest};
 use attached::{Interrupts, Program};
 use pontoon_operations::internal::{Found, Session};
+use pontoon_types::internal::suggest;
 use serde_json::{Map, Value, json};
 
 /// When the container is started again.
@@ -174,8 +175,8 @@ impl RunArgs {
             return Err(CliError::hinted(
                 "the pod has no command to run",
                 format!(
-                    "write the command after --, such as `pontoon run {} -- sleep 60`",
-                    self.name
+                    "write the command after --, such as `{command}`",
+                    command = suggest!("pontoon run {} -- sleep 60", self.name)
                 ),
             ));
         }

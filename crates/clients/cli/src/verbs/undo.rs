@@ -11,6 +11,7 @@ use pontoon_client::internal::messages::{
     UndoRequest, UndoResponse, UndoStep, undo_request::Conflicts, undo_step::Deed,
 };
 use pontoon_operations::internal::Session;
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::{fmt, time::Duration};
 use tokio::time::Instant;
@@ -85,9 +86,8 @@ impl UndoArgs {
                 .await?
         {
             let hint = format!(
-                "to undo it without a question: {pontoon} undo {} --yes",
-                change.revision,
-                pontoon = session.program()
+                "to undo it without a question: {command}",
+                command = suggest!(session.program() => "undo {} --yes", change.revision)
             );
             let why = if may_go_on {
                 ""
@@ -178,9 +178,9 @@ impl UndoArgs {
                 return Err(CliError::hinted(
                     format!("timed out waiting for the deletion of {}", awaited(&answer)),
                     format!(
-                        "a finalizer or a pod holds it: `{pontoon} why` says which. Then: {pontoon} undo {}",
-                        request.revision,
-                        pontoon = session.program()
+                        "a finalizer or a pod holds it: `{why}` says which. Then: {undo}",
+                        why = suggest!(session.program() => "why"),
+                        undo = suggest!(session.program() => "undo {}", request.revision)
                     ),
                 ));
             }
@@ -217,9 +217,8 @@ impl UndoArgs {
             let answer = match written.await {
                 Err(error) if last != 0 => {
                     console.note(&format!(
-                        "A part is undone, in revision {last}. `{pontoon} undo {}` does the rest.",
-                        request.revision,
-                        pontoon = session.program()
+                        "A part is undone, in revision {last}. `{command}` does the rest.",
+                        command = suggest!(session.program() => "undo {}", request.revision)
                     ));
                     return Err(error);
                 }

@@ -7,6 +7,7 @@ use crate::{
 };
 use pontoon_client::{api::Patch, messages::applied::Action};
 use pontoon_operations::internal::{Found, Session, Subject, found};
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 
 /// Whether to do it, or only to say what would be done.
@@ -136,9 +137,8 @@ pub fn warn(console: &mut Console, warnings: &[String]) {
 
 /// Says why an object was not deleted with the others, and how to delete it.
 pub fn kept(session: &Session, console: &mut Console, object: &Subject, why: &str) {
-    let (shown, namespace, pontoon) = (object.shown(), &object.namespace, session.program());
-    let flag = if namespace.is_empty() { "" } else { " -n " };
-    console.note(&format!(
-        "{shown} is kept: {why}. To delete it: {pontoon} delete {shown}{flag}{namespace}"
-    ));
+    let shown = object.shown();
+    let command = suggest!(session.program() => "delete {}", shown).in_namespace(&object.namespace);
+    let told = format!("{shown} is kept: {why}").replace(char::is_control, "\u{fffd}");
+    console.note(&format!("{told}. To delete it: {command}"));
 }

@@ -92,7 +92,7 @@ impl Project {
             };
             let unknown = |why: String| ComposeError::UnknownFormerImage {
                 service: service.to_owned(),
-                workload: workload.to_string(),
+                workload: workload.clone(),
                 why,
             };
             let answer = Box::pin(inspect_image(&session.client, query)).await;

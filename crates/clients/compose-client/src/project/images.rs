@@ -13,6 +13,7 @@ use pontoon_compose::internal::{
 };
 use pontoon_compose::{PROJECT_LABEL, Remark};
 use pontoon_operations::internal::Session;
+use pontoon_types::internal::suggest;
 use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -432,7 +433,8 @@ fn config_of(image: &ImageUse, found: &InspectedImage) -> Result<ImageConfig, Co
 fn stays_loaded(image: &ImageUse) -> Remark {
     let name = &image.name;
     image.at.says(format!(
-        "{name} is a loaded image, so no registry is asked; to follow its registry, run: pontoon image rm {name}"
+        "{name} is a loaded image, so no registry is asked; to follow its registry, run: {command}",
+        command = suggest!("pontoon image rm {}", name)
     ))
 }
 

@@ -11,6 +11,7 @@ use crate::node::{Node, Result};
 use crate::stored::IMAGE_VOLUMES;
 use crate::{Entry, units::unique_label};
 use k8s_openapi::api::core::v1::Volume;
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::volume_annotations::REPLICA_VOLUMES;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -95,7 +96,7 @@ impl<'a> Renderer<'a> {
             if let Some(stored) = stored
                 && draft.image.is_some_and(|it| !it.volumes.contains(path))
             {
-                self.warn(node, format!("the image has no VOLUME {path} any more, and {key} keeps its volume there. List {path} under volumes, or to go without it, first run: pontoon delete {}", stored.workload));
+                self.warn(node, format!("the image has no VOLUME {path} any more, and {key} keeps its volume there. List {path} under volumes, or to go without it, first run: {}", suggest!("pontoon delete").followed_by(&stored.workload)));
             }
             let volume = self.anonymous(draft, node, key, path, false)?;
             if let Some(source) = &volume.persistent_volume_claim {

@@ -7,6 +7,7 @@ use crate::object::annotate;
 use crate::stored::StoredClaim;
 use crate::units::{label, size};
 use pontoon_replication::internal::CLASS;
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::volume_annotations::{ENFORCED_SIZE, bytes};
 use serde_json::json;
 
@@ -51,12 +52,13 @@ impl Renderer<'_> {
         if chosen == class {
             None
         } else if chosen == CLASS && stored.is_bound {
-            let flag = match class {
-                DIRECTORY_CLASS => format!(" --size {}", size.unwrap_or("10Gi")),
-                _ => String::new(),
-            };
+            let mut command = suggest!("pontoon volume replicate {}", name);
+            if class == DIRECTORY_CLASS {
+                command = suggest!(command => "--size {}", size.unwrap_or("10Gi"));
+            }
+            let command = suggest!(command => "-n {}", namespace);
             Some(format!(
-                "the PVC {name} exists and is not replicated; to convert it with its data, run `pontoon volume replicate {name}{flag} -n {namespace}`, and apply again"
+                "the PVC {name} exists and is not replicated; to convert it with its data, run `{command}`, and apply again"
             ))
         } else {
             (!class.is_empty()).then(|| format!("the PVC {name} has the class {class}, which cannot change; copy its data to a volume of another name"))

@@ -12,6 +12,7 @@ use crate::node::{Node, Result};
 use crate::units::{digest, label, unique_label};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use k8s_openapi::api::core::v1::{KeyToPath, SecretVolumeSource, Volume};
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::volume_annotations::FILE_OWNERS;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::Path};
@@ -158,7 +159,18 @@ impl Renderer<'_> {
                 let definition = self.used(section, key, grant)?;
                 let own = unique_label(&format!("{word}{target}"));
                 let volume = if let Some(name) = external(key, definition)? {
-                    self.warn(definition, format!("the external {word} {key} needs: pontoon create secret generic {name} -n {} --from-file={SINGLE}=FILE", self.namespace));
+                    self.warn(
+                        definition,
+                        format!(
+                            "the external {word} {key} needs: {command}",
+                            command = suggest!(
+                                "pontoon create secret generic {} -n {} --from-file={}=FILE",
+                                name,
+                                self.namespace,
+                                SINGLE
+                            )
+                        ),
+                    );
                     let FileAccess { owner, mode } = granted(grant, PUBLIC)?;
                     if owner != PUBLIC.owner {
                         set_owner(draft, &own, owner);

@@ -6,6 +6,7 @@ use crate::long_form::port_range;
 use crate::node::{Node, Result};
 use crate::object::annotate;
 use k8s_openapi::api::core::v1::ContainerPort;
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::traffic::{EVERY_NODE, PREFER_READY};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -120,8 +121,11 @@ impl<'a> Renderer<'a> {
             spec["ports"] = json!(ports);
             spec["externalTrafficPolicy"] = json!(if is_mail { "Local" } else { "Cluster" });
             let name = self.entrance(draft, suffix, spec)?;
-            let service = format!("-n {} service/{name}", self.namespace);
-            self.out.addresses.push(format!("{} is published. Its address: pontoon get {service}\n  If this machine does not reach that: pontoon port-forward {service} {first}", draft.key));
+            let service = suggest!("-n {} service/{}", self.namespace, name);
+            let get = suggest!("pontoon get").followed_by(&service);
+            let forward = suggest!("pontoon port-forward").followed_by(&service);
+            let forward = suggest!(forward => "{}", first);
+            self.out.addresses.push(format!("{} is published. Its address: {get}\n  If this machine does not reach that: {forward}", draft.key));
         }
         Ok(())
     }

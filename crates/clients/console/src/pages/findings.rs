@@ -17,7 +17,7 @@ use pontoon_cli::{
 };
 use pontoon_diagnosis::{
     Health, Subject, fields,
-    internal::{Command, Evidence, Finding, Level, Next, Survey},
+    internal::{Evidence, Finding, Level, Next, Survey, suggest},
 };
 use serde_json::Value;
 use std::rc::Rc;
@@ -251,7 +251,7 @@ fn change_to_undo(found: &Finding) -> Option<u64> {
         let Evidence::BeganAfterChange { revision, .. } = it else {
             return None;
         };
-        let undo = Command::new(["undo", revision.to_string().as_str(), "--yes"]);
+        let undo = suggest!("pontoon undo {} --yes", revision);
         found
             .next
             .contains(&Next::Command(undo))

@@ -5,7 +5,8 @@ use crate::limits::{
     ALERT_SUMMARIES_COUNT, CLUSTER_ALERTS_COUNT, FREE_PER_ALERT_COUNT, NAMESPACE_ALERTS_COUNT,
     OPEN_ALERTS_COUNT,
 };
-use crate::{Subject, command::Command, survey::Survey, verdict::Verdict, wording::State};
+use crate::{Subject, survey::Survey, verdict::Verdict, wording::State};
+use pontoon_types::internal::suggest;
 use std::collections::{BTreeMap, BTreeSet};
 
 const SUMMARY_KIND: &str = "AlertSummary";
@@ -93,8 +94,8 @@ pub fn summarize_alerts(survey: &mut Survey, open: &BTreeSet<Key>) {
     }
     let causes = left_out.into_iter().map(|(namespace, faults)| {
         let why = match namespace.as_str() {
-            "" => Command::new(["why"]),
-            namespace => Command::new(["why", "-n", namespace]),
+            "" => suggest!("pontoon why"),
+            namespace => suggest!("pontoon why -n {}", namespace),
         };
         let verdict = Verdict::unhealthy(State::alerts_left_out(faults)).next(why);
         (

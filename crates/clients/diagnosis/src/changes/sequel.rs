@@ -3,10 +3,10 @@
 use super::Change;
 use crate::{
     Subject,
-    command::Command,
     finding::{Finding, Level, Next},
     wording::Evidence,
 };
+use pontoon_types::internal::suggest;
 
 pub(super) fn amend(history: &[Change], finding: &mut Finding) {
     // The namesake of a Service that was deleted is somebody else's.
@@ -28,13 +28,11 @@ pub(super) fn amend(history: &[Change], finding: &mut Finding) {
             && matches!(&*workload.kind, "Deployment" | "StatefulSet" | "DaemonSet")
         {
             let name = format!("{}/{}", workload.kind.to_lowercase(), workload.name);
-            let restart = Next::Command(Command::new([
-                "rollout",
-                "restart",
-                name.as_str(),
-                "-n",
-                workload.namespace.as_str(),
-            ]));
+            let restart = Next::Command(suggest!(
+                "pontoon rollout restart {} -n {}",
+                name,
+                workload.namespace
+            ));
             if !finding.next.contains(&restart) {
                 finding.next.push(restart);
             }

@@ -18,6 +18,7 @@ use crate::{
     wording::{Evidence, State},
 };
 use pontoon_types::internal::changes::FieldChange;
+use pontoon_types::internal::suggest;
 use std::cmp::Reverse;
 
 /// An undo of these can lose data, run something again, or is refused.
@@ -81,9 +82,10 @@ pub(super) fn explain(fault: &Fault, timeline: &Timeline<'_>, finding: &mut Find
     {
         let commands = commands(fault, best.write, finding.level);
         // Reading comes first, because the undo may remove what is read.
-        let (reads, others): (Vec<_>, Vec<_>) = std::mem::take(&mut finding.next)
-            .into_iter()
-            .partition(|it| matches!(it, Next::Command(command) if command.only_reads()));
+        let (reads, others): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut finding.next).into_iter().partition(
+                |it| matches!(it, Next::Command(command) if crate::command::only_reads(command)),
+            );
         let reads = reads
             .into_iter()
             .take(NAMED_COUNT.saturating_sub(commands.len()));
@@ -349,7 +351,7 @@ fn undo_is_safe<'a>(
 /// The undo, and a restart of the workloads that run with the configuration that it takes back.
 fn commands(fault: &Fault, write: Write<'_>, level: Option<Level>) -> Vec<Command> {
     let revision = write.change.revision.to_string();
-    let mut all = vec![Command::new(["undo", revision.as_str(), "--yes"])];
+    let mut all = vec![suggest!("pontoon undo {} --yes", revision)];
     for pod in &fault.pods {
         let workload = &pod.workload;
         // A restart may interrupt what still works.
@@ -359,13 +361,11 @@ fn commands(fault: &Fault, write: Write<'_>, level: Option<Level>) -> Vec<Comman
             && !fault.uses(pod, write.object).is_empty()
         {
             let name = format!("{}/{}", workload.kind.to_lowercase(), workload.name);
-            all.push(Command::new([
-                "rollout",
-                "restart",
-                name.as_str(),
-                "-n",
-                workload.namespace.as_str(),
-            ]));
+            all.push(suggest!(
+                "pontoon rollout restart {} -n {}",
+                name,
+                workload.namespace
+            ));
         }
     }
     all

@@ -19,6 +19,7 @@ use crate::{
 };
 use k8s_openapi::{api::core::v1::NodeSelectorRequirement, apimachinery::pkg::api::resource};
 use pontoon_api::{quantity::Quantity, volume::local};
+use pontoon_types::internal::suggest;
 use std::collections::BTreeMap;
 
 /// The conditions that a node gives a claim.
@@ -123,7 +124,7 @@ pub(super) fn with_found_volume(look: &Lookup<'_>, verdict: Verdict, claim: &Cla
         return verdict;
     };
     let node = volume.label(local::NODE).unwrap_or_default();
-    let forget = Command::new(["label", "pv", &volume.name, &format!("{}-", local::FOUND)]);
+    let forget = suggest!("pontoon label pv {} {}-", volume.name, local::FOUND);
     verdict
         .raise(Level::AtRisk, State::newer_volume_found(&volume.name))
         .because(Evidence::forgotten_volume(node))

@@ -22,6 +22,7 @@ use pontoon_api::volume::{SELECTED_NODE, local};
 use pontoon_replication::internal::{
     CLASS, NO_REPLICAS, NODE_REPLICATES, Nodes, SUMMARY, Summary, Wait,
 };
+use pontoon_types::internal::suggest;
 
 /// What is known of the replicated volume of a bound PVC.
 pub(super) struct Replicated {
@@ -71,7 +72,7 @@ impl Replicated {
         let Some(summary) = &self.summary else {
             return self
                 .interrupted(look, verdict, State::ReplicationNotBegun)
-                .next(Command::new(["cluster", "check"]));
+                .next(suggest!("pontoon cluster check"));
         };
         match (&summary.wait, &summary.primary) {
             (Some(wait), _) => {
@@ -264,7 +265,7 @@ fn with_incapable_nodes(look: &Lookup<'_>, mut verdict: Verdict) -> Verdict {
         let reason = node.annotation(NO_REPLICAS).unwrap_or_default();
         verdict = verdict.because(Evidence::node_keeps_no_replicas(&node.name, reason));
     }
-    verdict.next(Command::new(["get", "nodes", "-L", NODE_REPLICATES]))
+    verdict.next(suggest!("pontoon get nodes -L {}", NODE_REPLICATES))
 }
 
 fn awaited(wait: &Wait) -> (State, Nodes) {
@@ -310,7 +311,7 @@ fn degrading_node<'a>(look: &Lookup<'a>, summary: &Summary) -> Option<&'a Node> 
 fn inspect(look: &Lookup<'_>, node: &str) -> Option<Command> {
     Some(match look.get::<Node>("", node)? {
         Some(node) => node.verb("why"),
-        None => Command::new(["get", "nodes"]),
+        None => suggest!("pontoon get nodes"),
     })
 }
 

@@ -3,7 +3,6 @@
 use super::{Fault, Harm};
 use crate::{
     backups,
-    command::Command,
     finding::Level,
     limits::{NAMED_COUNT, NODE_WARNING_SECONDS},
     lookup::Lookup,
@@ -14,6 +13,7 @@ use crate::{
     wording::{Evidence, Scope, State, Unavailable},
 };
 use pontoon_api::node_features::Features;
+use pontoon_types::internal::suggest;
 
 /// The faults of a node that no other node explains.
 pub(crate) fn own_faults<'a>(look: &Lookup<'_>, node: &'a Node) -> Vec<Fault<'a>> {
@@ -88,13 +88,7 @@ pub(crate) fn verdict(look: &Lookup<'_>, node: &Node) -> Verdict {
     }
     if health.is_down() && faults.iter().all(|it| it.next.is_empty()) {
         let own = format!("spec.nodeName={}", node.name);
-        verdict = verdict.next(Command::new([
-            "get",
-            "pods",
-            "-A",
-            "--field-selector",
-            own.as_str(),
-        ]));
+        verdict = verdict.next(suggest!("pontoon get pods -A --field-selector {}", own));
     }
     let news = look.events(node).filter(|event| {
         let is_told = health.is_down() && event.has_reason("NodeNotReady");

@@ -9,6 +9,7 @@ use crate::{
     wording::{Evidence, Exit, Probe, State},
 };
 use k8s_openapi::api::core::v1::{ContainerStateTerminated as Terminated, ContainerStatus};
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::{reports::NODE_SHUTDOWN, restart::STOPPED};
 
 /// What never began has no log.
@@ -63,7 +64,11 @@ pub(super) fn verdict(look: &Lookup<'_>, state: State, pod: &Pod, it: &Container
         Some(ended) if is_lost(ended) => verdict,
         Some(ended) if !has_begun(ended) => change(verdict, Evidence::RecreateForCommand),
         _ if !it.is_running() => verdict.next(pod.logs(&it.name)),
-        _ => verdict.next(pod.command(&["logs", &pod.name, "-c", &it.name, "--previous"])),
+        _ => verdict.next(pod.command(suggest!(
+            "pontoon logs {} -c {} --previous",
+            pod.name,
+            it.name
+        ))),
     }
 }
 

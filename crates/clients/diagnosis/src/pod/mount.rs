@@ -8,6 +8,7 @@ use crate::{
     verdict::Verdict,
     wording::{Evidence, State},
 };
+use pontoon_types::internal::suggest;
 
 /// The verdict on a pod in which nothing has started since a mount last failed.
 pub(super) fn failed(look: &Lookup<'_>, pod: &Pod) -> Option<Verdict> {
@@ -33,5 +34,5 @@ pub(super) fn failed(look: &Lookup<'_>, pod: &Pod) -> Option<Verdict> {
         verdict = verdict.because(Evidence::containers_lost(pod.node()));
     }
     let claim = format!("persistentvolumeclaim/{}", claim.claim_name);
-    Some(verdict.next(pod.command(&["describe", &claim])))
+    Some(verdict.next(pod.command(suggest!("pontoon describe {}", claim))))
 }

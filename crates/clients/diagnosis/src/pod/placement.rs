@@ -3,7 +3,6 @@
 use crate::{
     claim,
     collection::Key,
-    command::Command,
     compat,
     lookup::Lookup,
     object::{Event, Items as _, Kind as _, Object, Pod, Text as _},
@@ -13,6 +12,7 @@ use crate::{
     wording::{Demand, Evidence, State},
 };
 use pontoon_api::start_order::{self, Dependency, GATE, START_AFTER};
+use pontoon_types::internal::suggest;
 
 /// A pod with a start order, which is its own or that of its owners.
 fn awaiting_turn(look: &Lookup<'_>, pod: &Pod) -> Verdict {
@@ -109,7 +109,7 @@ pub(super) fn unplaced(look: &Lookup<'_>, pod: &Pod) -> Verdict {
         .chain(ties)
         .fold(verdict, Verdict::because)
         .because((!demands.is_empty()).then_some(Evidence::Demands { demands }))
-        .next(Command::new(["describe", "nodes"]))
+        .next(suggest!("pontoon describe nodes"))
 }
 
 fn demands(pod: &Pod) -> Vec<Demand> {

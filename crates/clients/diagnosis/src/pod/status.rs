@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::{
     Container, ContainerStateTerminated, ContainerStateWaiting, ContainerStatus,
 };
 use pontoon_types::internal::restart::{HOLD, Hold, Outcome, RESTART, STOPPED};
+use pontoon_types::internal::suggest;
 
 impl Pod {
     /// Empty while it has none.
@@ -77,7 +78,7 @@ impl Pod {
     }
 
     pub(super) fn logs(&self, container: &str) -> Command {
-        self.command(&["logs", &self.name, "-c", container])
+        self.command(suggest!("pontoon logs {} -c {}", self.name, container))
     }
 }
 

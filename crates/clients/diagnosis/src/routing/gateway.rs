@@ -3,7 +3,6 @@
 use super::{CONTROLLER, certificates, failing, ports, with_backends};
 use crate::{
     Subject,
-    command::Command,
     lookup::Lookup,
     object::{
         Condition, Gateway, GatewayClass, Route, TlsPolicy,
@@ -12,6 +11,7 @@ use crate::{
     verdict::Verdict,
     wording::{Evidence, State},
 };
+use pontoon_types::internal::suggest;
 
 /// A Gateway or a ListenerSet.
 pub(crate) fn verdict(look: &Lookup<'_>, it: &Gateway) -> Verdict {
@@ -19,13 +19,13 @@ pub(crate) fn verdict(look: &Lookup<'_>, it: &Gateway) -> Verdict {
         let (namespace, name) = it.spec.parent_ref.resolve(it);
         match look.get::<Gateway>(namespace, name) {
             Some(None) => Verdict::unhealthy(State::gateway_missing(namespace, name))
-                .next(Command::new(["get", "gateways", "-A"])),
+                .next(suggest!("pontoon get gateways -A")),
             Some(Some(gateway)) => with_listeners(served(look, gateway, it).see(gateway), it),
             None => with_listeners(Verdict::open(), it),
         }
     } else if it.status.listeners.is_empty() {
         Verdict::unhealthy(State::gateway_class_unclaimed(&it.spec.gateway_class_name))
-            .next(Command::new(["get", "gatewayclasses"]))
+            .next(suggest!("pontoon get gatewayclasses"))
     } else {
         with_listeners(served(look, it, it), it)
     };
@@ -63,7 +63,7 @@ pub(crate) fn route(look: &Lookup<'_>, route: &Route) -> Verdict {
         };
         verdict = match found.map(|it| it.head()) {
             None => failing(verdict, Evidence::ParentMissing { parent })
-                .next(Command::new(["get", plural, "-A"])),
+                .next(suggest!("pontoon get {} -A", plural)),
             Some(it) if it.holds("Programmed").is_none() => {
                 failing(verdict.caused_by(it), Evidence::ParentNotServed { parent }).see(it)
             }

@@ -2,9 +2,7 @@
 
 use super::{CONTROLLER, certificates, failing, ports, with_backends};
 use crate::{
-    Subject,
-    command::Command,
-    compat,
+    Subject, compat,
     lookup::Lookup,
     notes,
     object::{Ingress, IngressClass, Items as _, Kind as _, Service, Text as _},
@@ -13,6 +11,7 @@ use crate::{
     wording::{Evidence, Scope, State, Unavailable, Wait},
 };
 use k8s_openapi::api::networking::v1::IngressServiceBackend;
+use pontoon_types::internal::suggest;
 use std::collections::BTreeSet;
 
 const AUTH_URL: &str = "nginx.ingress.kubernetes.io/auth-url";
@@ -48,7 +47,7 @@ pub(crate) fn verdict(look: &Lookup<'_>, ingress: &Ingress) -> Verdict {
         Some(None) => Verdict::unhealthy(State::IngressClassUnknown)
             .because(class(ingress).map(Evidence::requested_ingress_class))
             .because(Evidence::UseOwnClass)
-            .next(Command::new(["get", "ingressclasses"])),
+            .next(suggest!("pontoon get ingressclasses")),
         Some(Some(note)) => served(look, ingress, &note),
     };
     let (namespace, tls) = (&*ingress.namespace, ingress.spec.tls.items());

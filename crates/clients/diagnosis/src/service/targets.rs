@@ -14,6 +14,7 @@ use crate::{
     wording::{Evidence, State},
 };
 use k8s_openapi::{api::core::v1::ServicePort, apimachinery::pkg::util::intstr::IntOrString};
+use pontoon_types::internal::suggest;
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -123,7 +124,9 @@ pub(super) fn listened(
                         owner.clone(),
                         other,
                     ))
-                    .next(service.command(&["get", "pods", "--show-labels", "-l", &selector]));
+                    .next(
+                        service.command(suggest!("pontoon get pods --show-labels -l {}", selector)),
+                    );
             } else if fix.is_none() && pod::ports(look, Verdict::open(), pod).is_unhealthy() {
                 verdict = verdict.caused_by(pod);
             }
@@ -172,7 +175,7 @@ fn retarget(service: &Service, index: usize, pod: &Pod, sockets: &[Listener]) ->
     }
     let path = format!("/spec/ports/{index}/targetPort");
     let patch = json!([{"op": "replace", "path": path, "value": first}]).to_string();
-    Some(service.verb("patch").args(["--type", "json", "-p", &patch]))
+    Some(suggest!(service.verb("patch") => "--type json -p {}", patch))
 }
 
 /// Without its sockets, the ports that a pod declares are a hint.

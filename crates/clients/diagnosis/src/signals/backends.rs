@@ -11,6 +11,7 @@ use crate::{
     workload,
 };
 use pontoon_types::internal::signals::RouteTraffic;
+use pontoon_types::internal::suggest;
 
 pub(super) fn verdict(look: &Lookup<'_>, verdict: Verdict, object: &Object) -> Verdict {
     let owner = object.head();
@@ -102,7 +103,7 @@ fn effect(look: &Lookup<'_>, verdict: Verdict, pod: &Pod, traffic: &RouteTraffic
                 .flatten()
                 .map(|it| it.head().verb("why")),
         )
-        .next(pod.command(&["logs", &pod.name]))
+        .next(pod.command(suggest!("pontoon logs {}", pod.name)))
 }
 
 /// Visitors still ask for a deleted route of a Service that could serve them. The fault ends when
@@ -135,7 +136,7 @@ pub(super) fn of_deleted_route(look: &Lookup<'_>, verdict: Verdict, service: &He
             traffic.requests.recent,
             statuses,
         ))
-        .next(service.command(&["history", &argument]))
+        .next(service.command(suggest!("pontoon history {}", argument)))
 }
 
 pub(super) fn is_deleted(look: &Lookup<'_>, traffic: &RouteTraffic) -> bool {

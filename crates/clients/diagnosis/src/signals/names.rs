@@ -15,6 +15,7 @@ use crate::{
     wording::{Evidence, State},
 };
 use pontoon_types::internal::signals::FailedLookup;
+use pontoon_types::internal::suggest;
 
 pub(super) fn symptom(look: &Lookup<'_>, pod: &Pod, lookup: &FailedLookup) -> Option<Symptom> {
     let host = lookup.name.trim_end_matches('.');
@@ -135,5 +136,5 @@ fn missing(look: &Lookup<'_>, verdict: Verdict, pod: &Pod, meant: Subject) -> Ve
     }
     verdict
         .involving(meant)
-        .next(pod.command(&["get", "services"]))
+        .next(pod.command(suggest!("pontoon get services")))
 }

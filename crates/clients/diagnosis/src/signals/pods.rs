@@ -20,6 +20,7 @@ use crate::{
     workload,
 };
 use pontoon_types::internal::signals::Tally;
+use pontoon_types::internal::suggest;
 
 /// One thing that was measured of a pod.
 pub(super) struct Symptom {
@@ -248,7 +249,7 @@ pub(super) fn symptoms(look: &Lookup<'_>, pod: &Pod) -> Vec<Verdict> {
     for it in own.filter_map(|it| index.rejecting.get(&pod.namespace)?.get(&it)) {
         let counts = Evidence::endpoint_rejections(it.rejections, it.requests);
         let verdict = Verdict::unhealthy(State::FailsUnlikePeers).because(counts);
-        all.push(verdict.next(pod.command(&["logs", &pod.name])));
+        all.push(verdict.next(pod.command(suggest!("pontoon logs {}", pod.name))));
     }
     all.sort_by_key(|it| it.level);
     // Each pod of a Service gives the same symptom.

@@ -22,6 +22,7 @@ use crate::{
     verdict::Verdict,
     wording::{Evidence, State},
 };
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::{
     reports::NODE_SHUTDOWN,
     restart::STOPPED,
@@ -234,7 +235,7 @@ fn throttling(look: &Lookup<'_>, pod: &Pod, it: &ContainerStrain) -> Option<Symp
             .raise(level, State::cpu_throttled(&it.container))
             .because(Evidence::throttled_share(it.throttled_percent, limit))
             .began(ago(look.now, it.throttled_seconds))
-            .next(pod.command(&["top", "pods"]));
+            .next(pod.command(suggest!("pontoon top pods")));
         Symptom {
             verdict,
             onset: Some(it.throttled_seconds),
@@ -245,7 +246,7 @@ fn throttling(look: &Lookup<'_>, pod: &Pod, it: &ContainerStrain) -> Option<Symp
 /// Where to see the use of memory, and where to change its limit.
 fn with_memory_steps(look: &Lookup<'_>, verdict: Verdict, pod: &Pod) -> Verdict {
     verdict
-        .next(pod.command(&["top", "pods"]))
+        .next(pod.command(suggest!("pontoon top pods")))
         .next(crate::pod::template_owner(look, pod).map(|it| it.verb("edit")))
 }
 
@@ -322,7 +323,7 @@ fn restarts(look: &Lookup<'_>, pod: &Pod, it: &ContainerStrain) -> Option<Sympto
         .raise(level, State::keeps_restarting(name))
         .because(Evidence::times_in_hour(ages.len(), i64::from(last)))
         .began(ago(look.now, *ages.last()?))
-        .next(pod.command(&["logs", &pod.name, "-c", name, "--previous"]));
+        .next(pod.command(suggest!("pontoon logs {} -c {} --previous", pod.name, name)));
     Some(Symptom {
         verdict,
         onset: (last <= QUIET_MIN_SECONDS).then_some(last),

@@ -15,6 +15,7 @@ use crate::{
 };
 use k8s_openapi::api::networking::v1::IngressBackend;
 use pontoon_types::internal::signals::{RouteTraffic, WINDOW_SECONDS};
+use pontoon_types::internal::suggest;
 
 /// The host names of a route. If only some backends fail, those that lead to them.
 pub(crate) fn sites(object: &Object, failing: &[(String, State)]) -> Vec<String> {
@@ -218,7 +219,7 @@ fn with_backends(
         quotes.remove(1);
     }
     for pod in quotes.iter().rev().map(|it| it.0).chain(front) {
-        verdict = verdict.next(pod.command(&["logs", &pod.name]));
+        verdict = verdict.next(pod.command(suggest!("pontoon logs {}", pod.name)));
     }
     for (pod, line) in quotes {
         let hint = pods::hint(look, pod, Some(&line));

@@ -3,18 +3,18 @@
 use super::Survey;
 use crate::{
     Subject,
-    command::Command,
     finding::{Finding, Unchecked},
     verdict::Verdict,
     wording::{Scope, State},
 };
+use pontoon_types::internal::suggest;
 
 impl Finding {
     /// The fault of a server. The subject's kind is `Server`, which the API does not serve.
     #[must_use]
     pub fn of_server(member: u64, area: &str, message: &str) -> Self {
         Verdict::unhealthy(State::server_fault(area, message))
-            .next(Command::new(["cluster", "check"]))
+            .next(suggest!("pontoon cluster check"))
             .about(Subject::new("Server", "", &member.to_string()))
     }
 }

@@ -8,6 +8,7 @@ use pontoon_objects::Catalogue;
 use pontoon_objects::internal::restored;
 use pontoon_objects::json::namespace_key;
 use pontoon_state::{Key, Object, Owner, View, Write};
+use pontoon_types::internal::suggest;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -37,7 +38,12 @@ pub(super) fn warning(view: &View, claim: &Object, backup: &str) -> Option<Strin
     let (path, namespace) = (claims::subject(view, claim)?.path, &claim.key.namespace);
     if goes_with_namespace(view, claim) {
         return Some(format!(
-            "PVC {path} is not restored, because its namespace was Terminating. When that is gone, `pontoon restore namespace/{namespace} --backup {backup}` restores it."
+            "PVC {path} is not restored, because its namespace was Terminating. When that is gone, `{command}` restores it.",
+            command = suggest!(
+                "pontoon restore namespace/{} --backup {}",
+                namespace,
+                backup
+            )
         ));
     }
     (!cancel(view, claim).is_empty()).then(|| {

@@ -7,6 +7,7 @@ use pontoon_api::kinds::duration::human;
 use pontoon_objects::internal::trial::is_trial;
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
+use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1 as wire;
 
 /// The answer for one namespace quotes no error, and has nothing of an earlier namespace of its name.
@@ -55,7 +56,7 @@ fn summary(view: &View, name: &str, record: &Rehearsals, now: i64) -> wire::Rehe
     let overdue = record.scratches.iter().filter(|(_, it)| it.is_overdue(now));
     let leftovers = overdue.map(|(scratch, _)| wire::BackupProblem {
         summary: format!("is not cleaned up: namespace {scratch} or one of its volumes is still there. A node may be down."),
-        next: format!("pontoon why -n {scratch}"),
+        next: suggest!("pontoon why -n {}", scratch).to_string(),
     });
     wire::RehearsalSummary {
         namespace: name.to_owned(),
@@ -81,12 +82,12 @@ fn schedule_problem(
 ) -> Option<wire::BackupProblem> {
     let schedule = record.schedule.as_ref()?;
     let (age, every) = (now - schedule.since, schedule.every_seconds);
-    let mut next = format!("pontoon backup rehearse {name}");
+    let mut next = suggest!("pontoon backup rehearse {}", name);
     let summary = if namespace_uid(view, name).is_none() {
-        next += " --unschedule";
+        next = suggest!(next => "--unschedule");
         "is scheduled for a namespace that was deleted.".to_owned()
     } else if !record.is_of_present(view, name) {
-        next = format!("{next} --every {every}s");
+        next = suggest!(next => "--every {}s", every);
         "has stopped: its namespace was deleted and created again. Schedule it again with its options, or end it with --unschedule.".to_owned()
     } else if !schedule.error.is_empty() {
         format!("has failed: {}.", schedule.error)
@@ -99,7 +100,10 @@ fn schedule_problem(
     } else {
         return None;
     };
-    Some(wire::BackupProblem { summary, next })
+    Some(wire::BackupProblem {
+        summary,
+        next: next.to_string(),
+    })
 }
 
 fn shown(run: Run) -> wire::RehearsalRun {

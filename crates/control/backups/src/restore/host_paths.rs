@@ -18,6 +18,7 @@ use pontoon_api::volume::local;
 use pontoon_objects::{Request, Start};
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
+use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use serde_json::json;
 use std::path::Path;
@@ -109,7 +110,8 @@ fn chosen(
         .filter(|_| source(name, &series, backup, true).is_some())
     else {
         return Err(Error::Refused(format!(
-            "backup {backup} has no copy of {name}: `pontoon backup list {backup}` shows its host paths"
+            "backup {backup} has no copy of {name}: `{command}` shows its host paths",
+            command = suggest!("pontoon backup list {}", backup)
         )));
     };
     if !asked.hand_over {

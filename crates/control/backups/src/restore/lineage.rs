@@ -13,6 +13,7 @@ use pontoon_objects::Draft;
 use pontoon_objects::json::namespace_key;
 use pontoon_state::records::Record;
 use pontoon_state::{Key, Object, View};
+use pontoon_types::internal::suggest;
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -117,8 +118,13 @@ pub(super) fn check(
     }
     Err(Error::Refused(format!(
         "namespace {to} has another uid than namespace {from} of backup {backup}, so it may be \
-         another team's. Run `pontoon restore namespace/{from} --backup {backup} --as NAME` with a \
-         new name, or add --hand-over to give the data to everyone with a role in {to}"
+         another team's. Run `{command}` with a \
+         new name, or add --hand-over to give the data to everyone with a role in {to}",
+        command = suggest!(
+            "pontoon restore namespace/{} --backup {} --as NAME",
+            from,
+            backup
+        )
     )))
 }
 

@@ -16,6 +16,7 @@ use pontoon_objects::Request;
 use pontoon_objects::json::namespace_key;
 use pontoon_state::records::{Record as _, Revocation};
 use pontoon_state::{DecodeError, Key, Object, Summary, View, level};
+use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +46,8 @@ pub(crate) fn sign_of_life(view: &View, server: &dyn Server, node: &str) -> Opti
     Some(format!(
         "the machine of node {node} still answers node {witness}, so its pods could run twice: \
          connect its agent again, or switch it off. If it is certain that they have ended, run \
-         `pontoon delete node {node}` first"
+         `{command}` first",
+        command = suggest!("pontoon delete node {}", node)
     ))
 }
 
@@ -69,7 +71,7 @@ pub(crate) fn advice(
         .any(|it| lineage.owns(view, &cluster, claim, it))
         .then(|| wire::BackupProblem {
             summary: format!("can be restored from a backup, if its node {node} is gone for good."),
-            next: format!("pontoon restore node/{node}"),
+            next: suggest!("pontoon restore node/{}", node).to_string(),
         })
         .map(|problem| (node, problem))
 }
@@ -87,8 +89,10 @@ pub(super) fn plan(
     if !is_lost(view, node) {
         return Err(Error::Refused(format!(
             "node {node} is connected, or was within the last minute. If its machine is off, wait, or \
-             run `pontoon delete node {node}`. Otherwise `pontoon drain {node} --move-volumes` moves \
-             its data, and `pontoon restore pvc/NAME` replaces that of one PVC"
+             run `{delete}`. Otherwise `{drain}` moves \
+             its data, and `pontoon restore pvc/NAME` replaces that of one PVC",
+            delete = suggest!("pontoon delete node {}", node),
+            drain = suggest!("pontoon drain {} --move-volumes", node)
         )));
     }
     let (backup, _) = catalog::choose(records::backups(view), &asked.backup)?;

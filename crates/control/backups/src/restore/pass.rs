@@ -14,6 +14,7 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_objects::internal::replication::ReplicatedVolume;
 use pontoon_state::records::Record as _;
 use pontoon_state::{Object, View};
+use pontoon_types::internal::suggest;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
@@ -142,8 +143,9 @@ impl<'a> Pass<'a> {
         };
         if !(self.is_heard)(node) {
             return Step::Wait(format!(
-                "node {node} is not connected. If it is gone for good, `pontoon delete node {node}` \
-                 lets another node take its place"
+                "node {node} is not connected. If it is gone for good, `{command}` \
+                 lets another node take its place",
+                command = suggest!("pontoon delete node {}", node)
             ));
         }
         if let Some(why) = deleted_volume(self.view, group) {
@@ -272,8 +274,12 @@ impl<'a> Pass<'a> {
         let (name, node) = (&pod.key.name, pod.meta.node.as_deref().unwrap_or_default());
         let what = match pod.meta.deleting {
             true if (self.is_silent)(node) => format!(
-                "end. If that machine is off, run `pontoon delete pod {name} -n {} --force`",
-                pod.key.namespace
+                "end. If that machine is off, run `{command}`",
+                command = suggest!(
+                    "pontoon delete pod {} -n {} --force",
+                    name,
+                    pod.key.namespace
+                )
             ),
             true => "end".to_owned(),
             false => "be deleted".to_owned(),

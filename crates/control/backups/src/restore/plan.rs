@@ -9,6 +9,7 @@ use pontoon_api::quantity::Quantity;
 use pontoon_objects::Target;
 use pontoon_objects::json::meta_text;
 use pontoon_state::Key;
+use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
@@ -116,7 +117,8 @@ pub(crate) enum Obstacle {
     #[error("no node has the disk space: beside the current data, node {node} lacks {}. Add a node or disk space, or add --discard-current-data, which reads the whole copy and then deletes the current data", size(*.lack))]
     MustDiscard { node: String, lack: i64 },
     #[error(
-        "its current data cannot be deleted, because node {0} has a replica and is not connected: connect that node, or run `pontoon delete node {0}` if it is gone for good"
+        "its current data cannot be deleted, because node {0} has a replica and is not connected: connect that node, or run `{command}` if it is gone for good",
+        command = suggest!("pontoon delete node {}", .0)
     )]
     LostReplica(String),
     #[error("a server of the cluster is too old for this restore: upgrade all servers first")]

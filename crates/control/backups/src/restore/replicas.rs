@@ -10,6 +10,7 @@ use pontoon_objects::internal::replication::{self, REPLICAS, ReplicatedVolume, U
 use pontoon_objects::internal::scratch::is_scratch;
 use pontoon_objects::internal::trial::is_trial;
 use pontoon_state::View;
+use pontoon_types::internal::{Command, suggest};
 
 /// A trial and a rehearsal only test the data.
 pub(super) fn are_wanted(view: &View, path: &str, restore: &Restore) -> bool {
@@ -83,7 +84,7 @@ pub(super) fn place(view: &View, path: &str, restore: &Restore, node: String) ->
     Step::Place(node)
 }
 
-fn command(path: &str) -> String {
+fn command(path: &str) -> Command {
     let (namespace, name) = claims::split(path);
-    format!("pontoon restore pvc/{name} -n {namespace}")
+    suggest!("pontoon restore pvc/{} -n {}", name, namespace)
 }

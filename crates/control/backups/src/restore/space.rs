@@ -14,6 +14,7 @@ use pontoon_objects::json::meta_text;
 use pontoon_objects::volumes::has_parameter;
 use pontoon_state::records::Record as _;
 use pontoon_state::{View, level};
+use pontoon_types::internal::suggest;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Disks<'a> {
@@ -272,7 +273,8 @@ impl Disks<'_> {
             format!("Its present volume is forgotten, because node {node} was deleted.")
         } else {
             format!(
-                "Its present data stays in volume {volume}, until `pontoon delete pv {volume}`."
+                "Its present data stays in volume {volume}, until `{command}`.",
+                command = suggest!("pontoon delete pv {}", volume)
             )
         });
     }

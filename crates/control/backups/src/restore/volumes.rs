@@ -16,6 +16,7 @@ use pontoon_api::kinds::duration::human;
 use pontoon_api::volume::{self, local};
 use pontoon_objects::internal::replication;
 use pontoon_state::{Key, Object, level};
+use pontoon_types::internal::suggest;
 use std::collections::{BTreeSet, HashMap};
 
 impl Planner<'_> {
@@ -27,9 +28,10 @@ impl Planner<'_> {
             let hint = claim.and_then(|it| self.other_copy(it));
             let hint = hint.map(|it| format!(". {it}")).unwrap_or_default();
             return Err(Error::Refused(format!(
-                "backup {0} has no copy of the volume of PVC {1}: `pontoon backup list {0}` says why{hint}",
+                "backup {0} has no copy of the volume of PVC {1}: `{command}` says why{hint}",
                 self.contents.backup,
-                wanted(self.asked).path()
+                wanted(self.asked).path(),
+                command = suggest!("pontoon backup list {}", self.contents.backup)
             )));
         };
         let is_copy = !new_name.is_empty() && new_name != asked;
@@ -109,7 +111,10 @@ impl Planner<'_> {
         };
         let is_unused = !self.copies.contains_key(&**name) && series.entries.iter().any(is_foreign);
         is_unused.then(|| {
-            format!("An earlier PVC with this name has a copy, which may be another team's: `pontoon restore pvc/{name} -n {namespace} --hand-over` takes it.")
+            format!(
+                "An earlier PVC with this name has a copy, which may be another team's: `{command}` takes it.",
+                command = suggest!("pontoon restore pvc/{} -n {} --hand-over", name, namespace)
+            )
         })
     }
 
@@ -152,19 +157,20 @@ impl Planner<'_> {
     fn keep(&self, claim: &Object, present: &Object, item: &mut Item) {
         let earlier = records::get::<Restore>(self.view, &present.key.path());
         let has_data = own_volume(self.view, present).is_some_and(|it| !local::awaits_data(&it));
-        let command = format!("pontoon restore pvc/{} -n {}", present.key.name, self.to);
+        let command = suggest!("pontoon restore pvc/{} -n {}", present.key.name, self.to);
         let has_copy = self.copies.contains_key(&*claim.key.name);
         if has_copy && present.meta.deleting {
             return item.block(Obstacle::Deleting);
         }
         let note = if earlier.is_some_and(|it| it.stage != Stage::GivenUp) {
             format!(
-                "It is being restored. `pontoon restore -n {}` waits for that.",
-                self.to
+                "It is being restored. `{command}` waits for that.",
+                command = suggest!("pontoon restore -n {}", self.to)
             )
         } else if let Some(node) = lost_node_of(self.view, present) {
             format!(
-                "Its volume is on node {node}, which is lost. See `pontoon restore node/{node}`."
+                "Its volume is on node {node}, which is lost. See `{command}`.",
+                command = suggest!("pontoon restore node/{}", node)
             )
         } else if !has_data && has_copy && volume_name(present).is_some() {
             self.fill(claim, item);
@@ -339,7 +345,10 @@ impl Planner<'_> {
             } else if is_bare {
                 item.block(Obstacle::BarePod(name.to_string()));
             } else if is_lost(view, node) {
-                item.notes.push(format!("Pod {name} cannot end while its node is lost. See `pontoon restore node/{node}`."));
+                item.notes.push(format!(
+                    "Pod {name} cannot end while its node is lost. See `{command}`.",
+                    command = suggest!("pontoon restore node/{}", node)
+                ));
             } else {
                 item.notes.push(format!("Pod {name} is replaced."));
             }

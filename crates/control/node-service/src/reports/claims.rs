@@ -14,6 +14,7 @@ use pontoon_types::internal::conditions::{self, Conditions as _};
 use pontoon_types::internal::public_address::{
     GATEWAY_UNAVAILABLE, GatewayReason, HOOK_FAILED, HookReason,
 };
+use pontoon_types::internal::suggest;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::net::IpAddr;
@@ -157,8 +158,10 @@ impl Reporter {
             let refused = refusals[..refusals.len().min(NAMED)].join("; ");
             tracing::warn!(node, refused, "a node does not get all that it reports");
             let message = format!(
-                "a node may not give itself {refused}. Next: an administrator sets a label with `pontoon label node {node}`, \
-                 and an address with `kubectl edit node {node} --subresource status`; then restart the agent"
+                "a node may not give itself {refused}. Next: an administrator sets a label with `{label}`, \
+                 and an address with `{edit}`; then restart the agent",
+                label = suggest!("pontoon label node {}", node),
+                edit = suggest!("kubectl edit node {} --subresource status", node)
             );
             (true, "NodeRestriction", message)
         };

@@ -23,6 +23,7 @@ use k8s_openapi::api::core::v1::{
 };
 use pontoon_api::{Resource as _, rollout};
 use pontoon_state::{DecodeError, Key, Object, Stored, Summary};
+use pontoon_types::internal::suggest;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -95,7 +96,13 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let namespace = &review.target.namespace;
     let why = format!(
         "{objection}. That image is root on the node, so only cluster administrators may use it in this namespace. \
-         An administrator allows it with `kubectl label namespace {namespace} {LABEL}={ALLOWED} --overwrite`"
+         An administrator allows it with `{command}`",
+        command = suggest!(
+            "kubectl label namespace {} {}={} --overwrite",
+            namespace,
+            LABEL,
+            ALLOWED
+        )
     );
     review.forbid(why)
 }

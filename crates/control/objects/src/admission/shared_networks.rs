@@ -16,6 +16,7 @@ use pontoon_state::Key;
 use pontoon_types::internal::container_dns::{
     ALL_PROJECTS, NETWORK_PREFIX, THIS_NAMESPACE, is_name,
 };
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 
 /// On a Namespace: the networks that it may join, with commas, or `*`.
@@ -70,7 +71,8 @@ pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
             labels[format!("{NETWORK_PREFIX}{network}")] = THIS_NAMESPACE.into();
         }
         review.warn(format!(
-            "the network {network} stays within this namespace; an administrator can share it: kubectl annotate namespace {namespace} {GRANT}={network}"
+            "the network {network} stays within this namespace; an administrator can share it: {command}",
+            command = suggest!("kubectl annotate namespace {} {}={}", namespace, GRANT, network)
         ));
     }
     Ok(())

@@ -13,6 +13,7 @@ use pontoon_api::{Resource as _, pool};
 use pontoon_routes::Port;
 use pontoon_routes::tenancy::{Excuse, Record};
 use pontoon_state::{View, level};
+use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -87,7 +88,10 @@ pub fn are_open_to(view: &View, namespace: &str) -> bool {
 /// The command that opens the ports to a namespace.
 #[must_use]
 pub fn advice(namespace: &str) -> String {
-    format!("`kubectl label namespace {namespace} {LABEL}=allowed`")
+    format!(
+        "`{command}`",
+        command = suggest!("kubectl label namespace {} {}=allowed", namespace, LABEL)
+    )
 }
 
 /// The ports that a service has at the addresses of the nodes.

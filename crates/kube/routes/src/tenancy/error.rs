@@ -1,6 +1,7 @@
 //! Why a namespace may not use a host, a port or a service of another.
 
 use super::{EXTERNAL_NAMES_LABEL, SHARE_ANNOTATION};
+use pontoon_types::internal::suggest;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TenancyError {
@@ -30,7 +31,8 @@ pub(crate) enum TenancyError {
         grant: String,
     },
     #[error(
-        "Service {from}/{alias} leads to Service {namespace}/{service}, whose NetworkPolicy {policy} keeps namespace {from} out: admit all pods of that namespace in a policy, or have an administrator run `kubectl label namespace {from} {EXTERNAL_NAMES_LABEL}=anywhere`"
+        "Service {from}/{alias} leads to Service {namespace}/{service}, whose NetworkPolicy {policy} keeps namespace {from} out: admit all pods of that namespace in a policy, or have an administrator run `{command}`",
+        command = suggest!("kubectl label namespace {} {}=anywhere", from, EXTERNAL_NAMES_LABEL)
     )]
     Isolated {
         from: String,

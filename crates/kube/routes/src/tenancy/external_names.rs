@@ -9,6 +9,7 @@ use crate::Target;
 use crate::compile::Compiler;
 use crate::object::{Kind, Name};
 use crate::store::Object;
+use pontoon_types::internal::suggest;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +70,15 @@ impl Compiler<'_> {
             (namespace.as_ref()).and_then(|it| it.metadata.labels.get(EXTERNAL_NAMES_LABEL));
         let label = label.map(String::as_str);
         let command = |value: &str| {
-            format!("`kubectl label namespace {from} {EXTERNAL_NAMES_LABEL}={value}`")
+            format!(
+                "`{command}`",
+                command = suggest!(
+                    "kubectl label namespace {} {}={}",
+                    from,
+                    EXTERNAL_NAMES_LABEL,
+                    value
+                )
+            )
         };
         let subject = format!("service {}", target.service);
         let mut is_allowed = |what: String| match label {

@@ -5,6 +5,7 @@ use super::{Author, Claim, GRANT_ANNOTATION, TenancyError, Wish, names};
 use crate::limits::HELD_PER_NAMESPACE;
 use crate::object::Kind;
 use crate::store::{Object, Reader};
+use pontoon_types::internal::suggest;
 use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -165,15 +166,13 @@ impl Owners {
         let (what, owner) = (names::shown(claim), holding.owner.clone());
         let present = self.grants.get(namespace).into_iter().flatten();
         let present: String = present.flat_map(|name| [name, ","]).collect();
-        let flag = if present.is_empty() {
-            ""
-        } else {
-            " --overwrite"
-        };
-        let grant = format!(
-            "`kubectl annotate namespace {namespace}{flag} '{GRANT_ANNOTATION}={present}{}'`",
-            names::written(claim)
-        );
+        let mut command = suggest!("kubectl annotate namespace {}", namespace);
+        if !present.is_empty() {
+            command = suggest!(command => "--overwrite");
+        }
+        let claimed = names::written(claim);
+        let command = suggest!(command => "'{}={}{}'", GRANT_ANNOTATION, present, claimed);
+        let grant = format!("`{command}`");
         Some(if holding.vacant {
             TenancyError::Vacant { what, owner, grant }
         } else {

@@ -12,6 +12,7 @@ use crate::services::{BackendError, PortName};
 use crate::sites::SiteAddress;
 use crate::steps::ForwardAuth;
 use crate::store::Object;
+use pontoon_types::internal::suggest;
 use serde::de::IgnoredAny;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -24,7 +25,8 @@ pub(crate) enum ServerError {
     #[error("Service {namespace}/{name} is a second ExternalName")]
     SecondAlias { namespace: String, name: String },
     #[error(
-        "NetworkPolicy {policy} keeps namespace {from} from the authentication server {namespace}/{name}: admit all pods of that namespace in a policy, or have an administrator run `kubectl label namespace {from} {EXTERNAL_NAMES_LABEL}=anywhere`"
+        "NetworkPolicy {policy} keeps namespace {from} from the authentication server {namespace}/{name}: admit all pods of that namespace in a policy, or have an administrator run `{command}`",
+        command = suggest!("kubectl label namespace {} {}=anywhere", from, EXTERNAL_NAMES_LABEL)
     )]
     Isolated {
         policy: String,

@@ -5,6 +5,7 @@ use crate::limits::{
     CONNTRACK_FULL_PERCENT, CONNTRACK_LEAST_COUNT, CONNTRACK_MOST_COUNT, CONNTRACK_PER_CORE_COUNT,
 };
 use crate::metrics;
+use pontoon_types::internal::suggest;
 use std::sync::LazyLock;
 
 static WANTED: LazyLock<usize> = LazyLock::new(|| {
@@ -40,8 +41,8 @@ fn keep_in(directory: &str, wanted: usize) -> Option<String> {
     (limit > 0 && count * 100 >= limit * CONNTRACK_FULL_PERCENT).then(|| {
         format!(
             "The conntrack table is at least {CONNTRACK_FULL_PERCENT}% full. At {limit} entries the kernel drops new connections. \
-             Next: run `sysctl -w net.netfilter.nf_conntrack_max={}` on the machine.",
-            limit * 2
+             Next: run `{command}` on the machine.",
+            command = suggest!("sysctl -w net.netfilter.nf_conntrack_max={}", limit * 2)
         )
     })
 }

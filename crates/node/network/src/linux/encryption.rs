@@ -23,6 +23,7 @@ use crate::dataplane::{DataplaneError, Protocol, within};
 use crate::encryption::Mesh;
 use crate::limits::NODES_COUNT;
 use pontoon_policy::encryption::{Announcement, LABEL, OFF, PublicKey};
+use pontoon_types::internal::suggest;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::collections::BTreeMap;
 
@@ -64,7 +65,12 @@ impl Outcome {
             Self::Failed(why) => Some(format!("{begin}, and this node cannot: {why}.")),
             Self::NoWireGuard => Some(format!(
                 "{begin}, and the kernel of this node has no WireGuard. Next: run `modprobe wireguard` on the node, \
-                 or give it Linux 5.6 or later; or run `pontoon label namespace kube-system {LABEL}={OFF} --overwrite`"
+                 or give it Linux 5.6 or later; or run `{command}`",
+                command = suggest!(
+                    "pontoon label namespace kube-system {}={} --overwrite",
+                    LABEL,
+                    OFF
+                )
             )),
         }
     }

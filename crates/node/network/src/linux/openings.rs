@@ -27,6 +27,7 @@ use super::programs::Nft;
 use crate::dataplane::DataplaneError;
 use ipnet::Ipv4Net;
 use pontoon_policy::encryption::PORT;
+use pontoon_types::internal::suggest;
 
 mod drops;
 mod firewalld;
@@ -225,7 +226,8 @@ impl Openings {
         let (chain, handle) = (&gate.chain, &rule["handle"]);
         Some(format!(
             "The rule with handle {handle} in the chain {chain} of a firewall drops packets between pods. \
-             Next: run `nft -a list chain {chain}` on the node"
+             Next: run `{command}` on the node",
+            command = suggest!("nft -a list chain").with_values(chain.split(' '))
         ))
     }
 

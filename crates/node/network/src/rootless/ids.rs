@@ -4,6 +4,7 @@
 //! Only the setuid programs `newuidmap` and `newgidmap` may write such maps. Without them, or
 //! without a range, the caller is the only user.
 
+use pontoon_types::internal::suggest;
 use std::fs;
 use std::io;
 use std::process::{Command, Stdio};
@@ -91,12 +92,12 @@ fn obstacles() -> Vec<(String, String)> {
     let owner = owner();
     let (users, groups) = (USERS.read_ranges(), GROUPS.read_ranges());
     let free = subordinate::free_range(&[&users, &groups], &owner);
-    let (mut files, mut flags) = (Vec::new(), String::new());
+    let (mut files, mut usermod) = (Vec::new(), suggest!("sudo usermod"));
     for (kind, text, flag) in [(USERS, users, "subuids"), (GROUPS, groups, "subgids")] {
         let ids = id_map::count(&subordinate::map(&text, &owner, owner.uid));
         if ids < u64::from(SUBORDINATE_IDS_COUNT) {
             files.push(kind.ranges);
-            flags.push_str(&format!("--add-{flag} {}-{} ", free.start, free.end - 1));
+            usermod = suggest!(usermod => "--add-{} {}-{}", flag, free.start, free.end - 1);
         }
     }
     if !files.is_empty() {
@@ -104,7 +105,7 @@ fn obstacles() -> Vec<(String, String)> {
         let files = files.join(" and ");
         obstacles.push((
             format!("user {user} has no range of {SUBORDINATE_IDS_COUNT} ids in {files}"),
-            format!("sudo usermod {flags}{user}"),
+            suggest!(usermod => "{}", user).to_string(),
         ));
     }
     obstacles

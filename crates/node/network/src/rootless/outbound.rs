@@ -3,6 +3,7 @@
 //! It runs on the machine's side, as the caller, and makes a tap interface inside. It ends when the holder does: its
 //! `--exit-fd` is the reading end of the pipe whose writing end is the holder's standard input.
 
+use pontoon_types::internal::suggest;
 use std::fs::File;
 use std::io::{self, Read};
 use std::net::Ipv4Addr;
@@ -84,7 +85,7 @@ pub(super) fn provide(holder: i32, state_dir: &Path) -> Outbound {
 fn closed_tun() -> Option<(String, String)> {
     let error = File::options().read(true).write(true).open(TUN).err()?;
     let command = match error.kind() {
-        io::ErrorKind::PermissionDenied => format!("sudo chmod 0666 {TUN}"),
+        io::ErrorKind::PermissionDenied => suggest!("sudo chmod 0666 {}", TUN).to_string(),
         _ => "sudo modprobe tun".to_owned(),
     };
     Some((

@@ -1,5 +1,6 @@
 //! What a machine forbids to its users, and the command that allows it.
 
+use pontoon_types::internal::suggest;
 use std::fs;
 use std::path::Path;
 
@@ -25,9 +26,9 @@ pub(super) fn told(cause: &str, command: &str) -> String {
 /// The command that installs a package, which has these names in Debian and in Fedora.
 pub(super) fn install(debian: &str, fedora: &str) -> String {
     if find_program("apt-get").is_none() && find_program("dnf").is_some() {
-        format!("sudo dnf install {fedora}")
+        suggest!("sudo dnf install {}", fedora).to_string()
     } else {
-        format!("sudo apt-get install {debian}")
+        suggest!("sudo apt-get install {}", debian).to_string()
     }
 }
 
@@ -43,7 +44,7 @@ pub(super) fn for_namespaces(program: &Path) -> String {
 
 fn by_settings(setting: impl Fn(&str) -> Option<u64>, program: &Path) -> String {
     if let Some((name, value)) = SWITCHES.iter().find(|(name, _)| setting(name) == Some(0)) {
-        let command = format!("sudo sysctl -w {name}={value}");
+        let command = suggest!("sudo sysctl -w {}={}", name, value).to_string();
         return told(&format!("the setting {name} is 0"), &command);
     }
     if setting(APPARMOR_RESTRICTION) == Some(1) {
@@ -57,15 +58,20 @@ fn by_settings(setting: impl Fn(&str) -> Option<u64>, program: &Path) -> String 
 
 /// The command that stores and loads a profile like the package's, for a program at any place.
 fn allow_in_apparmor(program: &Path) -> String {
-    // Other characters mean something to the shell or to AppArmor's patterns.
+    // Other characters mean something to AppArmor's patterns.
     let plain = |c: char| c.is_alphanumeric() || "/._-+ ".contains(c);
     match program.to_str().filter(|path| path.chars().all(plain)) {
-        Some(path) => format!(
-            "echo 'abi <abi/4.0>, profile pontoon-local \"{path}\" flags=(unconfined) {{ userns, }}' \
-             | sudo tee /etc/apparmor.d/pontoon-local \
-             && sudo apparmor_parser -r /etc/apparmor.d/pontoon-local"
-        ),
-        None => format!("sudo sysctl -w {APPARMOR_RESTRICTION}=0"),
+        Some(path) => {
+            let profile = format!(
+                "abi <abi/4.0>, profile pontoon-local \"{path}\" flags=(unconfined) {{ userns, }}"
+            );
+            format!(
+                "{echo} | sudo tee /etc/apparmor.d/pontoon-local \
+                 && sudo apparmor_parser -r /etc/apparmor.d/pontoon-local",
+                echo = suggest!("echo {}", profile)
+            )
+        }
+        None => suggest!("sudo sysctl -w {}=0", APPARMOR_RESTRICTION).to_string(),
     }
 }
 

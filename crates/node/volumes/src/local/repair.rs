@@ -6,6 +6,7 @@ use super::image::{FILE, Image};
 use super::one_line;
 use crate::limits::{VOLUME_DETACH_WAIT, VOLUME_GONE_POLL};
 use crate::published;
+use pontoon_types::internal::suggest;
 use std::fs;
 use std::io;
 
@@ -81,9 +82,9 @@ impl Image<'_> {
         // 1 and 2 say that errors were corrected (e2fsck(8)).
         let Some(code @ 0..=3) = output.status.code() else {
             let message = format!(
-                "its file system has errors that no safe repair fixes ({brief}). Next: copy {image} on the node, then run `e2fsck -f {target}`",
+                "its file system has errors that no safe repair fixes ({brief}). Next: copy {image} on the node, then run `{command}`",
                 image = self.file().display(),
-                target = self.0.path.join(source).display(),
+                command = suggest!("e2fsck -f {}", self.0.path.join(source).display()),
             );
             let _ = fs::write(damaged, &message);
             return Err(io::Error::other(message));

@@ -15,6 +15,7 @@ use k8s_openapi::api::core::v1::{
     LocalVolumeSource, PersistentVolumeClaim, PersistentVolumeSpec, Volume,
 };
 use pontoon_lifecycle::internal::Facts;
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::volume_annotations::{self, ENFORCED_SIZE};
 use pontoon_types::volume::{self, local};
 use std::fs;
@@ -86,7 +87,8 @@ fn attach_one(
     {
         let namespace = found.metadata.namespace.as_deref().unwrap_or("");
         return Err(refused(&format!(
-            "has replicas that the cluster does not know, as after its restore. Next: run `pontoon volume replicate {claim} -n {namespace}`"
+            "has replicas that the cluster does not know, as after its restore. Next: run `{command}`",
+            command = suggest!("pontoon volume replicate {} -n {}", claim, namespace)
         )));
     }
     if local::is_local(volume) && link.is_symlink() && own.is_replica(name) {

@@ -20,6 +20,7 @@ use pontoon_objects::Start;
 use pontoon_objects::internal::trial::is_trial;
 use pontoon_state::{Key, Object, Replica as _, View};
 use pontoon_types::internal::public_address::{DNS_RECORDS, PROBLEMS, PUBLIC_ADDRESSES};
+use pontoon_types::internal::suggest;
 use pontoon_world::World;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,7 +55,11 @@ pub(super) enum Problem {
     Settings(SettingsError),
     #[error("{0}")]
     Update(Arc<PublishError>),
-    #[error("Node {node}: {key} must list routable IP addresses, with commas. Correct it with `pontoon edit node/{node}`.", key = PUBLIC_ADDRESSES)]
+    #[error(
+        "Node {node}: {key} must list routable IP addresses, with commas. Correct it with `{command}`.",
+        key = PUBLIC_ADDRESSES,
+        command = suggest!("pontoon edit node/{}", node)
+    )]
     Annotation { node: String },
     #[error("No gateway has a public address. Give the nodes the annotation {key}.", key = PUBLIC_ADDRESSES)]
     NoAddress,

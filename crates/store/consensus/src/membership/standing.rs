@@ -18,6 +18,7 @@ use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
 use pontoon_state::records::{self, Wish};
 use pontoon_state::{Feed, Replica as _};
+use pontoon_types::internal::suggest;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use tokio::sync::watch;
@@ -96,7 +97,8 @@ pub(crate) fn removed(member: u64) -> String {
 fn wiped(member: u64) -> String {
     format!(
         "member {member} votes in this cluster, and its log is gone: with what it acknowledged forgotten, it must not take \
-         part. Remove it (`pontoon cluster remove {member}`), then join with an empty data directory and a new token"
+         part. Remove it (`{command}`), then join with an empty data directory and a new token",
+        command = suggest!("pontoon cluster remove {}", member)
     )
 }
 

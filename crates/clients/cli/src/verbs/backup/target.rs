@@ -6,6 +6,7 @@ use crate::{console::Console, error::CliError, exit, globals};
 use pontoon_api::kinds::duration::human;
 use pontoon_client::internal::{Backups, messages as wire};
 use pontoon_operations::internal::{Session, backup_status};
+use pontoon_types::internal::suggest;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -124,8 +125,10 @@ impl TargetArgs {
 async fn show(session: &Session, console: &mut Console) -> Result<u8, CliError> {
     let status = backup_status(session, "").await?.unwrap_or_default();
     let Some(target) = &status.target else {
-        let pontoon = session.program();
-        console.line(&format!("The cluster has no backup target. Name one: {pontoon} backup target DIRECTORY | s3://BUCKET/PREFIX"))?;
+        let command = suggest!(session.program() => "backup target DIRECTORY");
+        console.line(&format!(
+            "The cluster has no backup target. Name one: {command} | s3://BUCKET/PREFIX"
+        ))?;
         return Ok(exit::OK);
     };
     console.print(&described(target))?;

@@ -12,6 +12,7 @@ use pontoon_diagnosis::internal::Command;
 use pontoon_identity::authority::generations::is_issued_by;
 use pontoon_identity::authority::{ADMINISTRATOR, key_request};
 use pontoon_identity::{CertificateSummary, Credentials, pem};
+use pontoon_types::internal::suggest;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -53,10 +54,7 @@ impl ReplaceAuthoritiesArgs {
         let before = client.authorities_status().await?;
         let begins = before.step == 0 || !before.finished.is_empty();
         if begins {
-            console.print(&planned(
-                &Command::new(invocation.globals.cluster_flags()),
-                &before,
-            ))?;
+            console.print(&planned(&invocation.globals.program(), &before))?;
             if !self.yes && !console.confirm("Replace?").await? {
                 return Err(CliError::hinted(
                     "nothing was changed",
@@ -210,7 +208,8 @@ fn planned(pontoon: &Command, status: &AuthoritiesStatus) -> String {
     for node in &status.nodes_of_removed_servers {
         text += &format!(
             "Node {node} has the address of a removed server, and would get a new certificate. If that machine is in wrong \
-             hands, first run `{pontoon} cluster revoke node/{node}`.\n"
+             hands, first run `{command}`.\n",
+            command = suggest!(pontoon => "cluster revoke node/{}", node)
         );
     }
     text + "Other copies of admin.kubeconfig, certificates of users, issued tokens and join tokens will stop working.\n\
@@ -237,7 +236,8 @@ fn outcome(status: &AuthoritiesStatus, is_renewed: bool) -> String {
 /// How a node returns that was left behind.
 pub(super) fn way_back(node: &str) -> String {
     format!(
-        "run `pontoon cluster token create --role agent --node {node}`, delete the agent's enrolment.json, and start it with \
-         that token."
+        "run `{command}`, delete the agent's enrolment.json, and start it with \
+         that token.",
+        command = suggest!("pontoon cluster token create --role agent --node {}", node)
     )
 }

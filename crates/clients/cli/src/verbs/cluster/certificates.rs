@@ -10,6 +10,7 @@ use pontoon_client::messages::{AuthorityInfo, Revocation, RevokeCertificatesRequ
 use pontoon_identity::kubeconfig::Profile;
 use pontoon_identity::{CertificateSummary, pem};
 use pontoon_operations::internal::{Session, files};
+use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -135,7 +136,10 @@ async fn revoke(
     }
     console.line(&format!("{} revoked", revoked.target))?;
     if let Some(node) = revoked.target.strip_prefix("node/") {
-        console.note(&format!("The pods of the node keep running. To let the node join again: {pontoon} cluster token create --role agent --node {node}", pontoon = session.program()
+        console.note(&format!(
+            "The pods of the node keep running. To let the node join again: {command}",
+            command =
+                suggest!(session.program() => "cluster token create --role agent --node {}", node)
         ));
     }
     Ok(exit::OK)

@@ -4,6 +4,7 @@ use crate::limits::{RECOVER_PAUSE, RECOVER_TIMEOUT};
 use crate::{console::Console, error::CliError, exit};
 use pontoon_client::messages::{RecoveryPlan, StatusResponse};
 use pontoon_operations::internal::{Session, servers};
+use pontoon_types::internal::suggest;
 
 /// Make a cluster of the last server, when a quorum of the servers is lost for good.
 ///
@@ -40,10 +41,14 @@ impl RecoverArgs {
             )
         })??;
         let api = plan.survivor.unwrap_or_default().api;
-        console.line(&format!("\nRecovered: https://{api} is member {} of the new cluster {}, and takes writes.\n\
+        console.line(&format!(
+            "\nRecovered: https://{api} is member {} of the new cluster {}, and takes writes.\n\
              Next: give kubectl the admin.kubeconfig of this server, and join two servers with empty data directories \
-             (`{pontoon} cluster token create --role server`). Backups to a target are paused until `{pontoon} backup target --take-over`.",
-            status.answered_by, status.cluster_id, pontoon = session.program()
+             (`{token}`). Backups to a target are paused until `{backup}`.",
+            status.answered_by,
+            status.cluster_id,
+            token = suggest!(session.program() => "cluster token create --role server"),
+            backup = suggest!(session.program() => "backup target --take-over")
         ))?;
         Ok(exit::OK)
     }

@@ -8,6 +8,7 @@ use pontoon_compose::internal::ServiceState;
 use pontoon_compose_client::internal::Sources;
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
+use pontoon_types::internal::suggest;
 use std::num::NonZeroUsize;
 
 /// The API has no exec without a connection, so a shell leaves the command behind.
@@ -71,7 +72,7 @@ impl ExecArgs {
         if process.program().is_empty() {
             return Err(CliError::hinted(
                 "exec needs a command",
-                format!("pontoon compose exec {key} sh"),
+                suggest!("pontoon compose exec {} sh", key).to_string(),
             ));
         }
         let scope = Scope::open(session, console, sources).await?;

@@ -9,6 +9,7 @@ use pontoon_compose::internal::{ServiceState, service_of, stop_patch};
 use pontoon_compose_client::internal::Project;
 use pontoon_operations::internal::{Found, Session, metadata};
 use pontoon_types::internal::restart::{HOLD, RESTART};
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::traffic::SHARE_NETWORK;
 use pontoon_types::{sleep::SLEEP_AFTER, volume::annotation};
 use serde_json::{Value, json};
@@ -169,7 +170,8 @@ pub(super) async fn stop(
         }
         if has_host_port(workload.typed()?) {
             console.note(&format!(
-                "note: {key} keeps its ports on its node. `pontoon compose rm {key}` frees them."
+                "note: {key} keeps its ports on its node. `{command}` frees them.",
+                command = suggest!("pontoon compose rm {}", key)
             ));
         }
         kept.extend(service);

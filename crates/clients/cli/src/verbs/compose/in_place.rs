@@ -9,6 +9,7 @@ use k8s_openapi::api::{apps::v1::Deployment, core::v1::Pod};
 use pontoon_compose::internal::{ServiceState, service_of, service_selector};
 use pontoon_operations::internal::{Found, watching};
 use pontoon_types::internal::restart::{HOLD, RESTART, RESTART_NOW};
+use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -174,9 +175,8 @@ async fn in_time(
         CliError::hinted(
             "timed out waiting for a restart",
             format!(
-                "`{} why -n {}` says what holds it back",
-                scope.session.program(),
-                scope.namespace
+                "`{command}` says what holds it back",
+                command = suggest!(scope.session.program() => "why -n {}", scope.namespace)
             ),
         )
     })?

@@ -10,6 +10,7 @@ use pontoon_client::internal::messages::{PrefetchRequest, WaitingPod};
 use pontoon_client::{ClientError, internal::prefetch};
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
+use pontoon_types::internal::suggest;
 use std::collections::BTreeSet;
 use tokio::time::{Instant, sleep};
 
@@ -59,8 +60,8 @@ pub(super) async fn pull(
                     lines.join("\n  ")
                 ),
                 format!(
-                    "--no-prefetch evicts them all the same; `{} uncordon {node}` undoes the cordon",
-                    session.program()
+                    "--no-prefetch evicts them all the same; `{command}` undoes the cordon",
+                    command = suggest!(session.program() => "uncordon {}", node)
                 ),
             ));
         }

@@ -20,6 +20,7 @@ use pontoon_diagnosis::{fields, wait::obstacle};
 use pontoon_operations::internal::{
     Found, Session, Subject, controller_reference, diagnosis::Faults, watching,
 };
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -91,8 +92,8 @@ pub(super) async fn replace(
             staying.concat()
         ),
         format!(
-            "--no-spares --no-prefetch evicts them all the same; `{} uncordon {node}` undoes the cordon",
-            session.program()
+            "--no-spares --no-prefetch evicts them all the same; `{command}` undoes the cordon",
+            command = suggest!(session.program() => "uncordon {}", node)
         ),
     ))
 }

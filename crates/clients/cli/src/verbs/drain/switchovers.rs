@@ -12,6 +12,7 @@ use crate::{
 use pontoon_api::volume::local;
 use pontoon_diagnosis::{fields, internal::replication::current};
 use pontoon_operations::internal::{Found, Session};
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -111,8 +112,8 @@ fn no_successor(session: &Session, node: &str, claim: &str) -> CliError {
             "unable to drain node {node:?}: PVC {claim} has no replica on a node that takes pods"
         ),
         format!(
-            "uncordon or start such a node, or leave its pods out with --pod-selector; `{} uncordon {node}` undoes the cordon",
-            session.program()
+            "uncordon or start such a node, or leave its pods out with --pod-selector; `{command}` undoes the cordon",
+            command = suggest!(session.program() => "uncordon {}", node)
         ),
     )
 }

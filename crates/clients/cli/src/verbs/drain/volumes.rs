@@ -15,6 +15,7 @@ use pontoon_api::volume::{VOLUMES, local};
 use pontoon_client::messages::{StartMovesRequest, VolumeMove, volume_move::Stage};
 use pontoon_diagnosis::{fields, internal::replication::is_replicated};
 use pontoon_operations::internal::{Found, Session};
+use pontoon_types::internal::suggest;
 use tokio::time::Instant;
 
 /// The characters of a progress bar.
@@ -91,8 +92,8 @@ impl DrainArgs {
             CliError::hinted(
                 format!("unable to drain node {node:?}: no pod was evicted:\n  {why}"),
                 format!(
-                    "`{pontoon} uncordon {node}` undoes the cordon",
-                    pontoon = session.program()
+                    "`{command}` undoes the cordon",
+                    command = suggest!(session.program() => "uncordon {}", node)
                 ),
             )
         })?;
@@ -110,8 +111,10 @@ impl DrainArgs {
         let warnings: Vec<String> = moves.iter().filter_map(downtime_warning).collect();
         written::warn(console, &warnings);
         if !warnings.is_empty() && self.nodes.dry_run.dry_run == DryRun::None {
-            let pontoon = session.program();
-            console.note(&format!("`{pontoon} uncordon {node}` abandons the moves"));
+            console.note(&format!(
+                "`{command}` abandons the moves",
+                command = suggest!(session.program() => "uncordon {}", node)
+            ));
         }
         Ok(moves)
     }
@@ -171,8 +174,8 @@ pub(super) async fn follow(
             return Err(CliError::hinted(
                 format!("timed out: the move of {} goes on", subject(&moves[0])),
                 format!(
-                    "the same command follows it, and `{pontoon} uncordon {node}` abandons it",
-                    pontoon = session.program()
+                    "the same command follows it, and `{command}` abandons it",
+                    command = suggest!(session.program() => "uncordon {}", node)
                 ),
             ));
         }
@@ -208,8 +211,8 @@ pub(super) async fn follow(
     Err(CliError::hinted(
         failures.join("\n  "),
         format!(
-            "the data is still on node {node}; `{pontoon} uncordon {node}` lets pods use it",
-            pontoon = session.program()
+            "the data is still on node {node}; `{command}` lets pods use it",
+            command = suggest!(session.program() => "uncordon {}", node)
         ),
     ))
 }

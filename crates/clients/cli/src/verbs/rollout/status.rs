@@ -11,6 +11,7 @@ use pontoon_operations::internal::{
     diagnosis::{self, Faults},
     watching,
 };
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::{cell::RefCell, time::Duration};
 
@@ -82,10 +83,10 @@ impl StatusArgs {
                 let text = rollout.status_line(&found.resource.kind, &watched.name);
                 match workload.rolled_back() {
                     Some(why) if rollout.is_done() => {
-                        let command = session
-                            .program()
-                            .args(["annotate", &format!("deployment/{}", watched.name)])
-                            .args(["-n", &watched.namespace, &format!("{ROLLED_BACK}-")]);
+                        let command = suggest!(
+                            session.program() => "annotate deployment/{} -n {} {}-",
+                            watched.name, watched.namespace, ROLLED_BACK
+                        );
                         Err(CliError::hinted(
                             why,
                             format!("the good revision runs; `{command}` clears this error"),

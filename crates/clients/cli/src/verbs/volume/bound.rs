@@ -13,6 +13,7 @@ use pontoon_api::volume::{self, CLAIMS, VOLUMES, annotation, local};
 use pontoon_diagnosis::{fields, internal::replication};
 use pontoon_operations::internal::{Found, Session, Subject, metadata, watching};
 use pontoon_replication::internal::Summary;
+use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -227,8 +228,8 @@ impl BoundVolume {
             CliError::hinted(
                 format!("timed out: {waiting}"),
                 format!(
-                    "`{} why pvc/{claim} -n {namespace}` says more",
-                    session.program()
+                    "`{command}` says more",
+                    command = suggest!(session.program() => "why pvc/{} -n {}", claim, namespace)
                 ),
             )
         })

@@ -15,6 +15,7 @@ use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{self, CLAIMS, annotation};
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
+use pontoon_types::internal::suggest;
 use pontoon_types::internal::volume_annotations::ENFORCED_SIZE;
 use serde_json::json;
 use tokio::time::Instant;
@@ -122,7 +123,10 @@ pub(super) async fn make_images(
             let (program, namespace) = (session.program(), volume.namespace());
             return Err(CliError::hinted(
                 format!("PVC {name} did not become an image, and stays a local volume"),
-                format!("`{program} why pvc/{name} -n {namespace}` says more"),
+                format!(
+                    "`{command}` says more",
+                    command = suggest!(program => "why pvc/{} -n {}", name, namespace)
+                ),
             ));
         }
     }

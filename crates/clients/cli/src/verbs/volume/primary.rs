@@ -10,6 +10,7 @@ use pontoon_api::volume::annotation;
 use pontoon_diagnosis::{fields, internal::replication::current};
 use pontoon_operations::internal::{Session, metadata};
 use pontoon_replication::internal::{FORCE_PRIMARY, SWITCH_TO, Summary};
+use pontoon_types::internal::suggest;
 use tokio::time::Instant;
 
 #[derive(Debug, clap::Args)]
@@ -141,9 +142,9 @@ fn summary(session: &Session, volume: &BoundVolume) -> Result<Summary, CliError>
             CliError::hinted(
                 format!("PVC {} has no replicas", volume.claim()),
                 format!(
-                    "`{} drain {} --move-volumes` moves local volumes",
-                    session.program(),
-                    volume.node()
+                    "`{command}` moves local volumes",
+                    command =
+                        suggest!(session.program() => "drain {} --move-volumes", volume.node())
                 ),
             )
         })

@@ -16,6 +16,7 @@ use pontoon_client::messages::ApplySetRequest;
 use pontoon_compose::PROJECT_LABEL;
 use pontoon_copier::{Progress, Source};
 use pontoon_operations::internal::Session;
+use pontoon_types::internal::suggest;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
@@ -160,15 +161,10 @@ impl Project {
         frontend.note("The way back to Docker:");
         // Deleting the pods waits until they have stopped.
         for kinds in ["deployments,daemonsets,jobs,services,ingresses", "pods"] {
-            let words = [
-                "delete",
-                "-n",
-                self.namespace.as_str(),
-                kinds,
-                "-l",
-                selector.as_str(),
-            ];
-            frontend.note(&format!("  {}", session.program().args(words)));
+            let command = suggest!(
+                session.program() => "delete -n {} {} -l {}", self.namespace, kinds, selector
+            );
+            frontend.note(&format!("  {command}"));
         }
         for command in plan.docker_commands() {
             frontend.note(&format!("  {command}"));

@@ -186,7 +186,7 @@ fn an_anonymous_volume_is_found_by_its_path() {
     let plan = survey.plan().unwrap();
     assert!(plan.copies[0].claim.is_some());
     assert_eq!(
-        plan.docker_commands(),
+        Vec::from_iter(plan.docker_commands().iter().map(ToString::to_string)),
         [
             "docker update --restart=always my_shop-db-1",
             "docker compose -p my_shop start"

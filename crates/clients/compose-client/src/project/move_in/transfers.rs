@@ -5,6 +5,7 @@ use super::{Survey, claims};
 use crate::error::ComposeError;
 use pontoon_compose::{Place, internal::ServiceFootprint};
 use pontoon_operations::internal::metadata;
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, path::Path};
@@ -270,8 +271,8 @@ impl Survey {
 
     fn how_to_replace(&self, claim: &str) -> String {
         format!(
-            "first run `pontoon compose down` and `pontoon delete -n {} pvc/{claim}`",
-            self.namespace
+            "first run `pontoon compose down` and `{command}`",
+            command = suggest!("pontoon delete -n {} pvc/{}", self.namespace, claim)
         )
     }
 }
@@ -370,7 +371,7 @@ impl Plan<'_> {
     }
 
     /// The commands that start the project in Docker as it was.
-    pub(super) fn docker_commands(&self) -> Vec<String> {
+    pub(super) fn docker_commands(&self) -> Vec<pontoon_types::internal::Command> {
         let mut policies: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for (service, container) in &self.containers {
             // An interrupted take-over has turned the container's own policy off.
@@ -381,15 +382,15 @@ impl Plan<'_> {
                 policies.entry(policy).or_default().push(container.name());
             }
         }
-        let updates = policies
-            .iter()
-            .map(|(policy, names)| format!("docker update --restart={policy} {}", names.join(" ")));
-        let verb = if self.containers.is_empty() {
-            "up -d"
+        let updates = policies.iter().map(|(policy, names)| {
+            suggest!("docker update --restart={}", policy).with_values(names)
+        });
+        let compose = suggest!("docker compose -p {}", self.survey.footprint.project);
+        let start = if self.containers.is_empty() {
+            suggest!(compose => "up -d")
         } else {
-            "start"
+            suggest!(compose => "start")
         };
-        let start = format!("docker compose -p {} {verb}", self.survey.footprint.project);
         updates.chain([start]).collect()
     }
 }

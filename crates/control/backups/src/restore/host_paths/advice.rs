@@ -7,14 +7,15 @@ use crate::records::{self, Restore, Series, Source, Stage};
 use crate::restore::lost_node::is_lost;
 use crate::restore::plan::Plan;
 use pontoon_state::View;
+use pontoon_types::internal::{Command, suggest};
 use pontoon_wire::internal::node::v1::HostPathCopy;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-fn command(series: &str) -> String {
+fn command(series: &str) -> Command {
     let (namespace, name) = claims::split(series);
-    format!("pontoon restore {name} -n {namespace}")
+    suggest!("pontoon restore {} -n {}", name, namespace)
 }
 
 /// The newest copy that the namespace may have, if it has any data.
@@ -49,15 +50,13 @@ pub(in crate::restore) fn of_plan(
         {
             continue;
         }
-        let node = if is_lost(view, &place.node) {
-            " --node NODE"
-        } else {
-            ""
-        };
         let backup = pairs::backup_for(plan, &name);
+        let mut restore = suggest!(command(&name) => "--backup {}", backup);
+        if is_lost(view, &place.node) {
+            restore = suggest!(restore => "--node NODE");
+        }
         let mut notes = vec![format!(
-            "{place} is not changed. If it is missing, its pods wait for `{} --backup {backup}{node}`.",
-            command(&name)
+            "{place} is not changed. If it is missing, its pods wait for `{restore}`."
         )];
         if partners.contains(&name) {
             notes.push(
@@ -84,8 +83,8 @@ pub(crate) fn of_cluster(view: &View, backup: &str) -> Vec<String> {
     });
     let sentences = all.into_iter().map(|(name, place, _)| {
         format!(
-            "Host path {place} is not restored. Where it is missing, its pods wait for `{} --backup {backup} --node NODE`.",
-            command(&name)
+            "Host path {place} is not restored. Where it is missing, its pods wait for `{}`.",
+            suggest!(command(&name) => "--backup {} --node NODE", backup)
         )
     });
     sentences.collect()
@@ -100,7 +99,7 @@ pub(crate) fn of_lost_node(view: &View, name: &str) -> Option<wire::BackupProble
         .filter(|it| is_lost(view, &it.node))?;
     restorable(view, name, series).map(|_| wire::BackupProblem {
         summary: "can be restored, if that node is gone for good.".into(),
-        next: format!("{} --node NODE", command(name)),
+        next: suggest!(command(name) => "--node NODE").to_string(),
     })
 }
 
@@ -117,7 +116,7 @@ pub(crate) fn for_node(view: &View, namespace: &str, node: &str) -> Vec<HostPath
             (place.node == node || may_have_moved) && claims::uid(view, &name).is_some();
         let backup = restorable(view, &name, series).map(|it| it.backup);
         if is_restoring || (is_needed && backup.is_some()) {
-            let command = format!("{} --node {node}", command(&name));
+            let command = suggest!(command(&name) => "--node {}", node).to_string();
             all.push((!is_restoring, place.path, Reverse(backup), command));
         }
     }

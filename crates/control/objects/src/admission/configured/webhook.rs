@@ -13,6 +13,7 @@ use base64::engine::general_purpose::STANDARD;
 use k8s_openapi::api::admissionregistration::v1::MutatingWebhook;
 use pontoon_api::patch::{self, PatchType};
 use pontoon_state::{DecodeError, Object, View};
+use pontoon_types::internal::{Command, suggest};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -25,8 +26,8 @@ pub(super) struct Webhook {
     pub(super) spec: MutatingWebhook,
     /// Its `clientConfig`, encoded once for all questions.
     client: Value,
-    /// Its configuration, as kubectl names it.
-    owner: String,
+    /// The command that edits its configuration.
+    edit: Command,
     mutates: bool,
     /// The `apiVersion` of its reviews.
     version: String,
@@ -85,7 +86,7 @@ impl Webhook {
             let version = versions.find(|version| matches!(*version, "v1" | "v1beta1"));
             Self {
                 client: json!(spec.client_config),
-                owner: format!("{kind} {}", configuration.key.name),
+                edit: suggest!("kubectl edit {} {}", kind, configuration.key.name),
                 mutates: kind.starts_with("mutating"),
                 version: format!("admission.k8s.io/{}", version.unwrap_or("v1")),
                 matching: Matching::of_webhook(&spec),
@@ -222,10 +223,10 @@ impl Webhook {
     fn failure(&self, error: &str) -> Stop {
         let message = format!(
             "failed calling webhook {:?}: {}. Repair the webhook, or change its configuration, which \
-             no webhook can block: kubectl edit {}",
+             no webhook can block: {}",
             self.spec.name,
             clipped(error),
-            self.owner
+            self.edit
         );
         refusal(
             500,

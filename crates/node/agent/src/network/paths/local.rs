@@ -6,6 +6,7 @@ use crate::limits::{PATH_FAILURES_COUNT, PATH_PERIOD, PATH_RETRY, PATH_TIMEOUT};
 use crate::network::Network;
 use crate::network::services::follower::Destination;
 use pontoon_network::dataplane::ServiceKey;
+use pontoon_types::internal::suggest;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -95,7 +96,10 @@ async fn service(node: &str, address: SocketAddr, endpoints: &[SocketAddr]) -> O
 }
 
 async fn name_server(node: &str, server: SocketAddr, name: &str, expected: IpAddr) -> Observation {
-    let next = format!("Next: run `ss -ulnp sport = :{}` on {node}", server.port());
+    let next = format!(
+        "Next: run `{command}` on {node}",
+        command = suggest!("ss -ulnp sport = :{}", server.port())
+    );
     let subject = format!("The DNS server of node {node} at {server}");
     match in_time(pontoon_dns::probe::addresses(server, name)).await {
         Ok(found) if found.contains(&expected) => {

@@ -8,6 +8,7 @@ use crate::cluster::observed::Observation;
 use crate::limits::{LOST_ROUNDS_COUNT, PEERS_COUNT, UNREACHABLE_ROUNDS_COUNT};
 use pontoon_network::internal::PeerNode;
 use pontoon_network::probing::{Prober, Route};
+use pontoon_types::internal::suggest;
 use sha2::{Digest as _, Sha256};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -210,8 +211,8 @@ impl Cause {
                 "NoRoute",
                 format!(
                     "{own} has no route to {pods} by way of {name}: another program may have \
-                     removed or overridden it. Next: run `ip route get {}` on {own}",
-                    node.pod_side()
+                     removed or overridden it. Next: run `{command}` on {own}",
+                    command = suggest!("ip route get {}", node.pod_side())
                 ),
             ),
             Self::NeverAnswered => (
@@ -227,7 +228,8 @@ impl Cause {
                 format!(
                     "The machine of {name} has stopped answering at {address} too: it is off, it \
                      has lost that address, or the network between them is cut. \
-                     Next: run `ping {address}` on {own}"
+                     Next: run `{command}` on {own}",
+                    command = suggest!("ping {}", address)
                 ),
             ),
         }

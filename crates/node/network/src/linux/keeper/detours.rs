@@ -9,6 +9,7 @@ use crate::linux::netlink::{Netlink, Survey, Way};
 use crate::linux::plumbing::failed;
 use crate::ranges::first_host;
 use ipnet::Ipv4Net;
+use pontoon_types::internal::suggest;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
@@ -100,6 +101,7 @@ fn words(from: &str, address: Ipv4Addr, within: Option<Ipv4Net>) -> String {
     };
     format!(
         "Packets{from} for {address} do not take Pontoon's route: {cause}. \
-         Next: run `ip rule; ip route show table all match {address}` on the node"
+         Next: run `ip rule; {command}` on the node",
+        command = suggest!("ip route show table all match {}", address)
     )
 }

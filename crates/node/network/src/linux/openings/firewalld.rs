@@ -4,6 +4,7 @@
 use crate::dataplane::DataplaneError;
 use crate::linux::programs::{find, run};
 use ipnet::Ipv4Net;
+use pontoon_types::internal::suggest;
 use std::path::Path;
 
 /// What the names of its chains begin with.
@@ -38,7 +39,11 @@ pub(super) async fn distrust(pods: Ipv4Net) -> Result<(), DataplaneError> {
 
 /// The same for a person to run.
 pub(super) fn advice(pods: Ipv4Net) -> String {
-    format!("firewall-cmd --permanent {ZONE} --add-source={pods} && firewall-cmd --reload")
+    let trust = suggest!(
+        "firewall-cmd --permanent --zone=trusted --add-source={}",
+        pods
+    );
+    format!("{trust} && firewall-cmd --reload")
 }
 
 async fn has(program: &Path, zone: &[&str], pods: Ipv4Net) -> bool {

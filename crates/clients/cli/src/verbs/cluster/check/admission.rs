@@ -3,8 +3,8 @@
 use super::{Check, Findings};
 use crate::error::CliError;
 use k8s_openapi::api::core::v1::Namespace;
-use pontoon_diagnosis::internal::Command;
 use pontoon_operations::internal::{Found, Session};
+use pontoon_types::internal::suggest;
 
 const SUBJECT: &str = "admission";
 
@@ -32,9 +32,13 @@ fn judge(namespaces: &[Namespace], findings: &mut Findings) {
         .iter()
         .find(|one| one.metadata.name.as_deref() == Some(DEFAULTS));
     let default = |key| label(defaults?, key);
-    let set = |key, value| {
-        Command::new(["label", "namespace", DEFAULTS])
-            .args([&format!("{key}={value}"), "--overwrite"])
+    let set = |key: &str, value: &str| {
+        suggest!(
+            "pontoon label namespace {} {}={} --overwrite",
+            DEFAULTS,
+            key,
+            value
+        )
     };
     if let setting @ (None | Some("allowed")) = default(DEFAULT_HOST_IMAGE) {
         let command = set(DEFAULT_HOST_IMAGE, "restricted");

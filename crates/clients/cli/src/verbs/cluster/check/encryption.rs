@@ -1,10 +1,11 @@
 //! Whether the packets of pods cross a public network in the clear.
 
 use super::{Check, Findings, admission};
-use pontoon_diagnosis::internal::{Command, NodeHealth};
+use pontoon_diagnosis::internal::NodeHealth;
 use pontoon_operations::internal::Session;
 use pontoon_policy::SYSTEM_NAMESPACE;
 use pontoon_policy::encryption::{LABEL, ON, PORT};
+use pontoon_types::internal::suggest;
 use std::net::IpAddr;
 
 const SUBJECT: &str = "traffic";
@@ -34,14 +35,12 @@ fn judge(is_on: bool, nodes: &[NodeHealth<'_>], findings: &mut Findings) {
             ),
         }
     } else if let (Some((name, address)), 2..) = (public.first(), nodes.len()) {
-        let label = format!("{LABEL}={ON}");
-        let command = Command::new([
-            "label",
-            "namespace",
+        let command = suggest!(
+            "pontoon label namespace {} {}={} --overwrite",
             SYSTEM_NAMESPACE,
-            &label,
-            "--overwrite",
-        ]);
+            LABEL,
+            ON
+        );
         let more = public.len() - 1;
         let check = Check::public_cleartext(*name, address.to_string(), more, PORT, command);
         findings.warning(SUBJECT, check);

@@ -4,10 +4,10 @@ use super::{Check, Findings, admission};
 use crate::error::CliError;
 use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use pontoon_diagnosis::internal::Command;
 use pontoon_operations::internal::Session;
 use pontoon_policy::internal::pod_addresses::{CLOSED, LABEL, OPEN};
 use pontoon_policy::{SYSTEM_NAMESPACE, encryption};
+use pontoon_types::internal::suggest;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -26,9 +26,13 @@ async fn check_addresses(session: &Session, findings: &mut Findings) -> Result<(
     let system =
         (namespaces.iter()).find(|it| it.metadata.name.as_deref() == Some(SYSTEM_NAMESPACE));
     let label = |key| admission::label(system?, key);
-    let mut command = Command::new(["label", "namespace", SYSTEM_NAMESPACE])
-        .args([&format!("{LABEL}={CLOSED}"), "--overwrite"]);
-    command.add_flags(&session.cluster_flags);
+    let mut command = suggest!(
+        "pontoon label namespace {} {}={} --overwrite",
+        SYSTEM_NAMESPACE,
+        LABEL,
+        CLOSED
+    );
+    command.add_flags_of(session.program());
     match (label(LABEL), label(encryption::LABEL)) {
         (Some(CLOSED), _) | (_, Some(encryption::ON)) => {
             findings.ok(SUBJECT, Check::PodAddressesClosed);

@@ -4,7 +4,8 @@
 use super::machine::{Port, output};
 use super::{Check, Findings};
 use ipnet::Ipv4Net;
-use pontoon_diagnosis::{fields, internal::Command};
+use pontoon_diagnosis::fields;
+use pontoon_types::internal::suggest;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -67,9 +68,10 @@ fn doubts(name: &str, rules: &str, ports: &[Port], pods: Option<Ipv4Net>) -> Vec
     }
     let is_owned = |rule: &str| rule.trim().starts_with("flags ") && rule.contains("owner");
     if let Some(pods) = pods.filter(|_| rules.lines().any(is_owned)) {
-        let source = format!("--add-source={pods}");
-        let trust =
-            Command::program("firewall-cmd").args(["--permanent", "--zone=trusted", &source]);
+        let trust = suggest!(
+            "firewall-cmd --permanent --zone=trusted --add-source={}",
+            pods
+        );
         let command = (name == "inet firewalld").then_some(trust);
         doubts.push(Check::table_owned(name, pods.to_string(), command));
     }

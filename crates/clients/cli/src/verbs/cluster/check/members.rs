@@ -5,10 +5,11 @@ use crate::error::CliError;
 use crate::verbs::cluster::{members::Shown, trial};
 use jiff::Timestamp;
 use pontoon_diagnosis::{
-    internal::{Command, NodeHealth, Object},
+    internal::{NodeHealth, Object},
     node::Harm,
 };
 use pontoon_operations::internal::{Session, servers};
+use pontoon_types::internal::suggest;
 
 pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<Findings, CliError> {
     let mut findings = Findings::default();
@@ -78,7 +79,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
         | Check::HostImageAllowed { command, .. }
         | Check::PodSecurityPrivileged { command } = check
         {
-            command.add_flags(&session.cluster_flags);
+            command.add_flags_of(session.program());
         }
     }
     Ok(findings)
@@ -134,7 +135,7 @@ fn check_node(node: NodeHealth<'_>, all: &[NodeHealth<'_>], findings: &mut Findi
         }
     }
     if node.is_cordoned() {
-        let command = Command::new(["uncordon", name]);
+        let command = suggest!("pontoon uncordon {}", name);
         findings.warning("nodes", Check::cordoned(name, command));
     }
 }

@@ -15,6 +15,7 @@ use pontoon_diagnosis::fields;
 use pontoon_identity::{JoinToken, Role};
 use pontoon_network::interfaces::Interfaces;
 use pontoon_operations::internal::Session;
+use pontoon_types::internal::suggest;
 use std::path::Path;
 use std::time::Instant;
 
@@ -108,16 +109,19 @@ impl InitArgs {
         if !machine.no_node {
             Box::pin(await_node(&machine.session(invocation)?, console)).await?;
         }
-        let flag = match crate::kubeconfig::finds(&kubeconfig, invocation.surroundings.variable) {
-            true => String::new(),
-            false => format!(" --kubeconfig {}", kubeconfig.display()),
+        let program = match crate::kubeconfig::finds(&kubeconfig, invocation.surroundings.variable)
+        {
+            true => suggest!("pontoon"),
+            false => suggest!("pontoon --kubeconfig {}", kubeconfig.display()),
         };
         console.line(&format!(
-            "\nTo run an application, as root:\n  pontoon{flag} apply -f compose.yaml\n\
-             For kubectl:\n  export KUBECONFIG={}\nTo add a machine:\n  \
+            "\nTo run an application, as root:\n  {apply}\n\
+             For kubectl:\n  {export}\nTo add a machine:\n  \
              here:  pontoon cluster token create --role server    (or agent, for only a node)\n  \
-             there: pontoon cluster join {url} TOKEN",
-            kubeconfig.display()
+             there: {join}",
+            apply = suggest!(program => "apply -f compose.yaml"),
+            export = suggest!("export KUBECONFIG={}", kubeconfig.display()),
+            join = suggest!("pontoon cluster join {} TOKEN", url),
         ))?;
         Ok(exit::OK)
     }
@@ -350,7 +354,10 @@ impl Unit {
         let failed = |what: &str| {
             CliError::hinted(
                 format!("{name} {what}"),
-                format!("`journalctl -u {name} -n 20` says why"),
+                format!(
+                    "`{command}` says why",
+                    command = suggest!("journalctl -u {} -n 20", name)
+                ),
             )
         };
         if !self.systemctl(&["enable", "--now"])? {
