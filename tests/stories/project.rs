@@ -1,4 +1,4 @@
-//! Rules for this repository: its layers, subjects, links and builds.
+//! Rules for this repository: its layers, subjects, links, builds and suggested commands.
 
 mod builds;
 mod internal;
@@ -6,4 +6,5 @@ pub(crate) mod layers;
 mod links;
 mod sources;
 mod subjects;
+mod suggestions;
 mod untyped;
