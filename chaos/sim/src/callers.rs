@@ -30,6 +30,9 @@ const COLOUR: &str = "colour=red";
 /// How many names there are.
 const NAMES: u64 = 7;
 
+/// The objects that are only written together.
+const GROUP: [&str; 4] = ["g0", "g1", "g2", "g3"];
+
 /// All callers of a run.
 #[derive(Debug)]
 pub struct Callers {
@@ -73,6 +76,10 @@ impl Client {
                     _ => None,
                 };
             }
+            Some(Told::Together(all)) => {
+                let revisions = all.iter().map(|shown| shown.revision);
+                self.floor = revisions.fold(self.floor, u64::max);
+            }
             Some(Told::Expired) => self.list = None,
             Some(Told::Removed(_) | Told::NotThere | Told::Refused) => {
                 let name = match what {
@@ -81,7 +88,7 @@ impl Client {
                     | What::Patch(name)
                     | What::Delete(name, _)
                     | What::Get(name, _) => name,
-                    What::Namespace | What::Page(_) => return,
+                    What::Namespace | What::Page(_) | What::Apply(_) | What::Clear => return,
                 };
                 self.known.remove(name);
             }
@@ -183,6 +190,11 @@ impl Callers {
         if let Some(ask) = client.list.as_ref().filter(|_| self.chance.percent(60)) {
             return What::Page(ask.clone());
         }
+        match self.chance.below(100) {
+            0..10 => return What::Apply(GROUP.map(|_| self.chance.percent(50)).to_vec()),
+            10..13 => return What::Clear,
+            _ => {}
+        }
         let name = format!("c{}", self.chance.below(NAMES));
         let known = client.known.get(&name);
         let red = self.chance.percent(50);
@@ -213,10 +225,10 @@ impl Callers {
         let (id, what) = (deed.id, deed.what.clone());
         self.trace
             .event(&format!("deed {id}: {} at {}", asked(&what), member.id));
-        if let Some(verbs) = member.verbs() {
+        if let Some((verbs, replica)) = member.verbs().zip(member.replica()) {
             let story = self.story.clone();
             member.spawn(async move {
-                let told = deeds::run(&verbs, id, &what).await;
+                let told = deeds::run(&verbs, &replica, id, &what).await;
                 story.answered(id, told);
             });
         }
@@ -243,6 +255,10 @@ fn brief(told: &Told) -> String {
     match told {
         Told::Wrote(shown) => format!("wrote {} at {}", shown.name, shown.revision),
         Told::Removed(shown) => format!("removed {} of {}", shown.name, shown.revision),
+        Told::Together(all) => {
+            let revisions: Vec<u64> = all.iter().map(|shown| shown.revision).collect();
+            format!("wrote the group at {revisions:?}")
+        }
         Told::Got(shown) => format!("got {} at {}", shown.name, shown.revision),
         Told::Page {
             revision, shown, ..

@@ -18,6 +18,7 @@ struct Sum {
     slowest_healing: (u64, u64),
     operations: [u64; 4],
     verbs: [u64; 4],
+    resumed_inside: u64,
     pods: u64,
     work: BTreeMap<String, u64>,
     faults: BTreeMap<String, u64>,
@@ -140,6 +141,7 @@ impl Sum {
         for (sum, count) in self.verbs.iter_mut().zip(report.verbs) {
             *sum += count;
         }
+        self.resumed_inside += report.resumed_inside;
         self.pods += report.pods;
         for (kind, times) in &report.work {
             *self.work.entry(kind.clone()).or_default() += times;
@@ -169,6 +171,10 @@ impl Sum {
         println!(
             "{deeds} verbs called: {wrote} wrote, {read} read; {events} events watched; {} pods made",
             self.pods
+        );
+        println!(
+            "watches resumed inside a transaction: {}",
+            self.resumed_inside
         );
         println!(
             "slowest healing: {} ms (seed {})",

@@ -7,7 +7,6 @@ use pontoon_api::Revision;
 use pontoon_consensus::Inspection;
 use pontoon_state::{Change, ChangeSet, Key, Object, Replica as _, View, Watch};
 use pontoon_storage::Position;
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -32,10 +31,12 @@ pub struct Delivered {
     pub member: u64,
     /// The watch's place before.
     pub after: u64,
-    /// The revision.
+    /// The transaction's revision.
     pub revision: u64,
-    /// What it changed.
+    /// What it changed after that place.
     pub changed: Changed,
+    /// Whether no watch had delivered the transaction before.
+    pub is_first: bool,
 }
 
 /// A member at the end of a turn.
@@ -64,11 +65,15 @@ pub struct Chronicle {
     pub committed: BTreeMap<u64, u64>,
     /// What members said for the first time to be committed in this turn.
     pub committed_now: Vec<(u64, Position)>,
-    /// What each revision changed, as first delivered.
+    /// What each transaction changed, by its revision, as first delivered.
     pub revisions: BTreeMap<u64, Changed>,
     /// The same with the objects themselves.
     pub sets: BTreeMap<u64, Arc<ChangeSet>>,
-    /// Every version of every object, by its revision; `None` is a removal.
+    /// The own revision of each of these changes.
+    pub own: BTreeMap<u64, Vec<u64>>,
+    /// The transaction that recorded the first member. The cluster has a level after it.
+    pub first_record: Option<u64>,
+    /// Every version of every object, by its own revision; `None` is a removal.
     pub versions: BTreeMap<Key, BTreeMap<u64, Option<Arc<Object>>>>,
     /// What watches delivered in this turn.
     pub delivered: Vec<Delivered>,
@@ -123,6 +128,37 @@ impl Chronicle {
         leader.map_or_else(BTreeSet::new, |leader| leader.says.members.clone())
     }
 
+    /// Every change with its own revision, in order.
+    pub fn changes(&self) -> impl DoubleEndedIterator<Item = (u64, &Change)> {
+        let sets = self.own.values().zip(self.sets.values());
+        sets.flat_map(|(own, set)| own.iter().copied().zip(&set.changes))
+    }
+
+    /// Whether a later change of the same transaction follows the change of this revision.
+    pub fn is_inside(&self, revision: u64) -> bool {
+        let next = self.own.range(revision + 1..).next();
+        next.is_some_and(|(_, own)| own.contains(&revision))
+    }
+
+    /// Takes in a transaction that follows revision `previous`.
+    fn learn(&mut self, previous: u64, set: &Arc<ChangeSet>) {
+        let revision = set.revision.0;
+        let mut own = Vec::new();
+        for (index, change) in set.changes.iter().enumerate() {
+            let at = set.revision_of(Revision(previous), index).0;
+            let key = change.object().key.clone();
+            if &*key.resource == MEMBERS {
+                self.first_record.get_or_insert(revision);
+            }
+            let versions = self.versions.entry(key).or_default();
+            versions.insert(at, change.after.clone());
+            own.push(at);
+        }
+        self.own.insert(revision, own);
+        self.revisions.insert(revision, changed(set));
+        self.sets.insert(revision, set.clone());
+    }
+
     fn commits(&mut self, member: &Member, seen: &Seen) {
         let Some(committed) = seen.says.committed else {
             return;
@@ -157,11 +193,13 @@ impl Chronicle {
         let (life, mut place, mut watch) = match running {
             Some(running) => running,
             None => {
-                // Somewhere in what is kept: every place must do.
+                // Somewhere in what is kept: every place must do, also one inside a transaction.
                 let (oldest, newest) = (view.compacted().0, view.revision().0);
                 self.begun += 1;
                 let back = self.begun.wrapping_mul(7) % (newest - oldest + 1);
-                let after = newest - back;
+                // The first delivery of a transaction must have all of it.
+                let known = self.sets.last_key_value().map_or(0, |(at, _)| *at);
+                let after = (newest - back).min(known).max(oldest);
                 let Some(watch) = begin(Revision(after)) else {
                     return;
                 };
@@ -172,22 +210,17 @@ impl Chronicle {
             match watch.poll() {
                 Ok(Some(sets)) => {
                     for set in sets {
-                        let changed = changed(&set);
                         let revision = set.revision.0;
-                        if let Entry::Vacant(vacant) = self.revisions.entry(revision) {
-                            vacant.insert(changed.clone());
-                            for change in &set.changes {
-                                let key = change.object().key.clone();
-                                let versions = self.versions.entry(key).or_default();
-                                versions.insert(revision, change.after.clone());
-                            }
-                            self.sets.insert(revision, set);
+                        let is_first = !self.sets.contains_key(&revision);
+                        if is_first {
+                            self.learn(place, &set);
                         }
                         self.delivered.push(Delivered {
                             member: member.id,
                             after: place,
                             revision,
-                            changed,
+                            changed: changed(&set),
+                            is_first,
                         });
                         place = revision;
                     }
@@ -200,6 +233,9 @@ impl Chronicle {
         self.watches.insert(member.id, (life, place, watch));
     }
 }
+
+/// The resource of the members' records.
+const MEMBERS: &str = "members.pontoon";
 
 /// Objects of the verb layer are told by their content instead of by who wrote them.
 const CONTENT: u64 = 1 << 40;

@@ -43,6 +43,8 @@ pub struct Report {
     pub operations: [u64; 4],
     /// Deeds of the verb layer's callers, those that wrote, those that read, and events of their watches.
     pub verbs: [u64; 4],
+    /// Watches that resumed between two changes of one transaction.
+    pub resumed_inside: u64,
     /// Pods that controllers made.
     pub pods: u64,
     /// Backups, prunes and moves that ended, and those that a new leader took over.
@@ -102,6 +104,7 @@ pub fn run(seed: u64, plan: Plan, told: bool) -> std::io::Result<Report> {
         healing_millis: u64::try_from(healing.as_millis()).unwrap_or(0),
         operations: [operations.len() as u64, acknowledged, read, unknown],
         verbs: run.verbs(),
+        resumed_inside: run.resumed_inside(),
         pods: run.pods(),
         work: run
             .storage
@@ -176,13 +179,20 @@ impl Run {
         };
         [
             deeds.len() as u64,
-            told(|told| matches!(told, Told::Wrote(_) | Told::Removed(_))),
+            told(|told| matches!(told, Told::Wrote(_) | Told::Removed(_) | Told::Together(_))),
             told(|told| matches!(told, Told::Got(_) | Told::NotThere | Told::Page { .. })),
             sessions
                 .iter()
                 .map(|session| session.seen.len() as u64)
                 .sum(),
         ]
+    }
+
+    fn resumed_inside(&self) -> u64 {
+        let (_, sessions) = self.story.told();
+        let served = sessions.iter().filter(|session| !session.seen.is_empty());
+        let places = served.filter_map(|session| session.after);
+        places.filter(|at| self.chronicle.is_inside(*at)).count() as u64
     }
 
     fn pods(&self) -> u64 {

@@ -29,6 +29,7 @@ fn no_invariant_breaks_in_a_short_campaign() {
     passes(&output);
     let summary = String::from_utf8_lossy(&output.stdout);
     assert!(summary.contains("16 seeds in"), "{summary}");
+    assert!(!summary.contains("inside a transaction: 0\n"), "{summary}");
 }
 
 #[test]

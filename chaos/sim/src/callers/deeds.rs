@@ -1,7 +1,7 @@
 //! Deeds as calls of a member's verb layer.
 
 use super::story::{Fresh, PageAsk, Shown, Told, What};
-use super::{COLOUR, NAMESPACE};
+use super::{COLOUR, GROUP, NAMESPACE, RESOURCE};
 use bytes::Bytes;
 use pontoon_api::decode::Document;
 use pontoon_api::{Kind, Revision, kinds};
@@ -12,6 +12,8 @@ use pontoon_apiserver::request::{
 };
 use pontoon_apiserver::selection::Selection;
 use pontoon_apiserver::verbs::Verbs;
+use pontoon_consensus::Consensus;
+use pontoon_state::{Key, Outcome, Precondition, Replica as _, Transaction};
 use serde_json::{Value, json};
 
 /// What a deed writes, as found in an object.
@@ -56,7 +58,7 @@ const fn colour(red: bool) -> &'static str {
 }
 
 /// Does it, and says what a client is told.
-pub async fn run(verbs: &Verbs, id: u64, what: &What) -> Told {
+pub async fn run(verbs: &Verbs, replica: &Consensus, id: u64, what: &What) -> Told {
     let told = match what {
         What::Namespace => namespace(verbs).await,
         What::Create(name, red) => create(verbs, id, name, *red).await,
@@ -65,6 +67,8 @@ pub async fn run(verbs: &Verbs, id: u64, what: &What) -> Told {
         What::Delete(name, base) => delete(verbs, name, *base).await,
         What::Get(name, fresh) => get(verbs, name, *fresh).await,
         What::Page(ask) => page(verbs, ask).await,
+        What::Apply(reds) => Box::pin(apply(verbs, id, reds)).await,
+        What::Clear => Ok(clear(replica).await),
     };
     told.unwrap_or_else(|error| failed(&error))
 }
@@ -150,6 +154,35 @@ async fn delete(verbs: &Verbs, name: &str, base: Option<u64>) -> Result<Told, Ve
     };
     let deleted = verbs.delete(&caller(), &target(name), &options).await?;
     Ok(shown(&deleted.json).map_or_else(|nonsense| nonsense, Told::Removed))
+}
+
+async fn apply(verbs: &Verbs, id: u64, reds: &[bool]) -> Result<Told, VerbError> {
+    let documents = GROUP.iter().zip(reds).map(|(name, red)| {
+        document(json!({
+            "apiVersion": "v1", "kind": "ConfigMap",
+            "metadata": {"name": name, "labels": {"colour": colour(*red)}},
+            "data": {"deed": id.to_string()},
+        }))
+    });
+    let documents: Vec<Document> = documents.collect();
+    let (caller, options) = (caller(), WriteOptions::default());
+    let (applied, _) = verbs.apply(&caller, documents, NAMESPACE, &options).await?;
+    let all: Result<Vec<Shown>, Told> = applied.iter().map(|one| shown(&one.json)).collect();
+    Ok(all.map_or_else(|nonsense| nonsense, Told::Together))
+}
+
+/// No public verb removes several objects in one transaction, so this asks the store, as controllers do.
+async fn clear(replica: &Consensus) -> Told {
+    let mut removal = Transaction::default();
+    for name in GROUP {
+        let key = Key::new(RESOURCE, NAMESPACE, name);
+        removal = removal.require(Precondition::Live(key.clone())).delete(key);
+    }
+    match replica.propose(removal).await {
+        Ok(Outcome::Committed { .. }) => Told::Together(Vec::new()),
+        Ok(Outcome::Refused(_)) => Told::Refused,
+        Err(_) => Told::Unknown,
+    }
 }
 
 async fn get(verbs: &Verbs, name: &str, fresh: Fresh) -> Result<Told, VerbError> {

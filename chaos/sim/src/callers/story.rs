@@ -71,6 +71,10 @@ pub enum What {
     Get(String, Fresh),
     /// Some of all.
     Page(PageAsk),
+    /// The objects of the group in one transaction, each red or not.
+    Apply(Vec<bool>),
+    /// Removal of the group in one transaction.
+    Clear,
 }
 
 /// What is told.
@@ -80,6 +84,8 @@ pub enum Told {
     Wrote(Shown),
     /// It is removed, and looked like this.
     Removed(Shown),
+    /// One transaction is done, and wrote these.
+    Together(Vec<Shown>),
     /// It looks like this.
     Got(Shown),
     /// There is none.

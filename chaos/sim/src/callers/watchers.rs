@@ -1,4 +1,5 @@
-//! Watchers: each has one session at some member, and goes on at another where that one ended.
+//! Watchers: each has one session at some member, and goes on at another where that one ended. Most sessions
+//! ask for no bookmarks, and many leave after any event, as ordinary REST clients do.
 
 use super::deeds::{caller, selection, target};
 use super::story::{Seen, Shown, Story};
@@ -27,6 +28,26 @@ const IDLE_LOOK: Duration = Duration::from_millis(20);
 /// Longest wait before a session that ended is followed by another.
 const REST_MILLIS: u64 = 200;
 
+/// The share of resumed sessions that ask for bookmarks.
+const BOOKMARKS_PERCENT: u64 = 25;
+
+/// The share of resumed sessions that leave after a few changes.
+const LEAVING_PERCENT: u64 = 70;
+
+/// The most changes of such a session: one more than a transaction of the group has.
+const LEAVING_CHANGES: u64 = 5;
+
+/// What a session asks for, and how long it stays.
+#[derive(Debug, Clone, Copy)]
+struct Visit {
+    after: Option<u64>,
+    red: bool,
+    bookmarks: bool,
+    lifetime: Duration,
+    /// It leaves after so many changes.
+    changes: Option<u64>,
+}
+
 /// All watchers of a run.
 #[derive(Debug)]
 pub(super) struct Watchers {
@@ -40,6 +61,8 @@ struct Watcher {
     /// Everything up to here has been delivered; `None` begins with what is there.
     place: Option<u64>,
     rests_until: Duration,
+    /// Its session leaves by itself, and the next follows at once.
+    hurries: bool,
     /// Only red objects.
     red: bool,
 }
@@ -71,7 +94,9 @@ impl Watchers {
                     watcher.place = None;
                 }
                 watcher.session = None;
-                watcher.rests_until = now + chance.millis(0, REST_MILLIS);
+                if !watcher.hurries {
+                    watcher.rests_until = now + chance.millis(0, REST_MILLIS);
+                }
             }
             if now < watcher.rests_until {
                 continue;
@@ -83,14 +108,21 @@ impl Watchers {
             let Some(verbs) = member.verbs() else {
                 continue;
             };
-            let lifetime = chance.millis(SESSION_MILLIS.0, SESSION_MILLIS.1);
             let (after, red) = (watcher.place, watcher.red);
+            watcher.hurries = after.is_some() && chance.percent(LEAVING_PERCENT);
+            let visit = Visit {
+                after,
+                red,
+                // A bookmark ends the initial objects.
+                bookmarks: after.is_none() || chance.percent(BOOKMARKS_PERCENT),
+                lifetime: chance.millis(SESSION_MILLIS.0, SESSION_MILLIS.1),
+                changes: watcher.hurries.then(|| 1 + chance.below(LEAVING_CHANGES)),
+            };
             let session = self.story.watch(index, member.id, red, after);
             watcher.session = Some((session, member.id, member.lives));
             let (story, idle) = (self.story.clone(), member.idle_readers.clone());
             member.spawn(async move {
-                let start = (after, red, lifetime);
-                let ended = serve(&verbs, &story, session, start, &idle).await;
+                let ended = serve(&verbs, &story, session, visit, &idle).await;
                 // A session that was too old begins from the present, others where they were.
                 story.ended(session, matches!(ended, Err(VerbError::Expired { .. })));
             });
@@ -117,19 +149,15 @@ fn serves(member: &Member) -> bool {
 
 /// The last revision that concerns those who watch red objects, or all.
 fn last_change(chronicle: &Chronicle, red: bool) -> Option<u64> {
-    let mut sets = chronicle.sets.iter().rev();
-    sets.find(|(_, set)| {
-        set.changes.iter().any(|change| {
-            let key = &change.object().key;
-            let concerns = |object: &Option<Arc<Object>>| {
-                object.as_ref().is_some_and(|object| !red || is_red(object))
-            };
-            &*key.resource == RESOURCE
-                && &*key.namespace == NAMESPACE
-                && (concerns(&change.before) || concerns(&change.after))
-        })
-    })
-    .map(|(revision, _)| *revision)
+    let concerns =
+        |object: &Option<Arc<Object>>| object.as_ref().is_some_and(|object| !red || is_red(object));
+    let last = chronicle.changes().rfind(|(_, change)| {
+        let key = &change.object().key;
+        &*key.resource == RESOURCE
+            && &*key.namespace == NAMESPACE
+            && (concerns(&change.before) || concerns(&change.after))
+    });
+    last.map(|(revision, _)| revision)
 }
 
 /// Whether an object has the label that some watchers and lists select by.
@@ -142,21 +170,22 @@ async fn serve(
     verbs: &Arc<Verbs>,
     story: &Story,
     session: usize,
-    (after, red, lifetime): (Option<u64>, bool, Duration),
+    visit: Visit,
     idle: &AtomicBool,
 ) -> Result<(), VerbError> {
     let options = WatchOptions {
-        start: match after {
+        start: match visit.after {
             Some(after) => WatchStart::After(Revision(after)),
             None => WatchStart::Present(Freshness::Newest),
         },
-        selection: selection(red),
-        bookmarks: true,
-        mark_initial: true,
-        timeout: Some(lifetime),
+        selection: selection(visit.red),
+        bookmarks: visit.bookmarks,
+        mark_initial: visit.bookmarks,
+        timeout: Some(visit.lifetime),
     };
     let mut stream = verbs.watch(&caller(), &target(""), options).await?;
-    loop {
+    let mut changes = 0;
+    while visit.changes != Some(changes) {
         while idle.load(Ordering::Relaxed) {
             tokio::time::sleep(IDLE_LOOK).await;
         }
@@ -171,6 +200,7 @@ async fn serve(
                     json: object.json.clone(),
                 };
                 story.seen(session, Seen::Change(kind, shown));
+                changes += 1;
             }
             Event::Bookmark {
                 revision,
@@ -181,4 +211,5 @@ async fn serve(
             }
         }
     }
+    Ok(())
 }

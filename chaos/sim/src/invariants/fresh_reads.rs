@@ -82,6 +82,7 @@ pub(super) fn shown(deeds: &[Deed]) -> Vec<(u64, u64)> {
             match told {
                 Told::Wrote(shown) | Told::Got(shown) => Some((*at, shown.revision)),
                 Told::Page { revision, .. } => Some((*at, *revision)),
+                Told::Together(all) => Some((*at, all.iter().map(|it| it.revision).max()?)),
                 _ => None,
             }
         })

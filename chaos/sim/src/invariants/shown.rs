@@ -24,7 +24,7 @@ impl Invariant for ShownIsStored {
                 Some(Told::Wrote(shown) | Told::Removed(shown) | Told::Got(shown)) => {
                     found.extend(wrong(sight.chronicle, &who, shown));
                 }
-                Some(Told::Page { shown, .. }) => {
+                Some(Told::Page { shown, .. } | Told::Together(shown)) => {
                     let wrong = shown
                         .iter()
                         .filter_map(|shown| wrong(sight.chronicle, &who, shown));

@@ -14,7 +14,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(super) struct Streams;
 
-/// Revision, kind and name of each change, in order.
+/// Own revision, kind and name of each change, in order.
 type Events = Vec<(u64, EventKind, String)>;
 
 impl Invariant for Streams {
@@ -53,23 +53,21 @@ impl Invariant for Streams {
 
 fn events(sight: &Sight<'_>, red: bool) -> Events {
     let mut events = Events::new();
-    for (revision, set) in &sight.chronicle.sets {
-        for change in &set.changes {
-            let key = &change.object().key;
-            if &*key.resource != RESOURCE || &*key.namespace != NAMESPACE {
-                continue;
-            }
-            let selected = |object: &Option<Arc<Object>>| {
-                object.as_ref().is_some_and(|object| !red || is_red(object))
-            };
-            let kind = match (selected(&change.before), selected(&change.after)) {
-                (false, true) => EventKind::Added,
-                (true, true) => EventKind::Modified,
-                (true, false) => EventKind::Deleted,
-                (false, false) => continue,
-            };
-            events.push((*revision, kind, key.name.to_string()));
+    for (revision, change) in sight.chronicle.changes() {
+        let key = &change.object().key;
+        if &*key.resource != RESOURCE || &*key.namespace != NAMESPACE {
+            continue;
         }
+        let selected = |object: &Option<Arc<Object>>| {
+            object.as_ref().is_some_and(|object| !red || is_red(object))
+        };
+        let kind = match (selected(&change.before), selected(&change.after)) {
+            (false, true) => EventKind::Added,
+            (true, true) => EventKind::Modified,
+            (true, false) => EventKind::Deleted,
+            (false, false) => continue,
+        };
+        events.push((revision, kind, key.name.to_string()));
     }
     events
 }
