@@ -10,6 +10,8 @@ use std::sync::Arc;
 pub enum Ask {
     /// Write the register.
     Put(String),
+    /// Write a register of its own, in one transaction with so many bytes of other objects.
+    Large(u64),
     /// Write the register if it is as this replica shows it.
     Swap(String),
     /// Remove the register.

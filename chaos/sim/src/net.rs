@@ -5,6 +5,7 @@
 //! due move to their reader when [`Net::advance`] says so, between the members' turns.
 
 mod stream;
+mod uplink;
 
 use crate::chance::Chance;
 use crate::trace::Trace;
@@ -18,6 +19,7 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 use stream::SimStream;
 use tokio::sync::oneshot;
+use uplink::Uplink;
 
 /// Bytes on their way in one direction before a writer waits.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -44,6 +46,8 @@ struct State {
     trace: Trace,
     delay: Delay,
     links: BTreeMap<(u64, u64), Link>,
+    /// Members whose link is narrow.
+    uplinks: BTreeMap<u64, Uplink>,
     listeners: BTreeMap<u64, Backlog>,
     /// Members whose machine is off: nobody there refuses a connection.
     dark: BTreeMap<u64, bool>,
@@ -98,6 +102,8 @@ struct Connection {
 
 #[derive(Debug, Default)]
 struct Pipe {
+    /// What waits for a narrow link, with the time that it takes behind that.
+    unsent: VecDeque<(Duration, Bytes)>,
     flight: VecDeque<(Duration, Bytes)>,
     held_bytes: usize,
     ready: VecDeque<Bytes>,
@@ -112,6 +118,13 @@ struct Pipe {
 }
 
 impl Pipe {
+    /// In order: nothing overtakes what was sent before it.
+    fn send(&mut self, due: Duration, bytes: Bytes) {
+        let before = self.flight.back().map(|(before, _)| *before);
+        self.flight
+            .push_back((due.max(before.unwrap_or(due)), bytes));
+    }
+
     fn wake(&mut self) {
         for waker in [self.reader.take(), self.writer.take()]
             .into_iter()
@@ -130,7 +143,7 @@ impl Pipe {
                 moved = true;
             }
         }
-        let has_all = self.flight.is_empty() && self.resets.is_none();
+        let has_all = self.unsent.is_empty() && self.flight.is_empty() && self.resets.is_none();
         if has_all && !self.end_arrived && self.ended.is_some_and(|due| due <= now) {
             self.end_arrived = true;
             moved = true;
@@ -163,6 +176,7 @@ impl Net {
             trace,
             delay,
             links: BTreeMap::new(),
+            uplinks: BTreeMap::new(),
             listeners: BTreeMap::new(),
             dark: BTreeMap::new(),
             dials: Vec::new(),
@@ -225,6 +239,12 @@ impl Net {
         self.state.lock().links.entry((from, to)).or_default().slow = by;
     }
 
+    /// A member sends no faster than this for the rest of the run: [`Net::mend`] does not widen its link.
+    pub fn narrow(&self, member: u64, bytes_per_second: u64) {
+        let uplink = Uplink::new(bytes_per_second);
+        self.state.lock().uplinks.insert(member, uplink);
+    }
+
     /// Resets the connections between two members, as a firewall does that has forgotten them.
     pub fn reset(&self, one: u64, other: u64) {
         self.state.lock().reset(|connection| {
@@ -257,8 +277,14 @@ impl Net {
         let is_due = |pipe: &Pipe| !pipe.broken && pipe.resets.is_some_and(|due| due <= now);
         state.reset(|connection| connection.pipes.iter().any(is_due));
         let State {
-            connections, links, ..
+            connections,
+            links,
+            uplinks,
+            ..
         } = &mut *state;
+        for (member, uplink) in uplinks {
+            uplink.fill(*member, now, connections, links);
+        }
         for connection in connections.values_mut().filter(|open| !open.dead) {
             for end in [0, 1] {
                 let from_to = (connection.members[end], connection.members[1 - end]);

@@ -16,6 +16,8 @@ pub enum Sort {
     Bare,
     /// Next to nothing is kept of the log, and somebody always lags.
     Lean,
+    /// Each member sends 1 to 10 Mbit/s, also after the repair, and some entries have megabytes.
+    Narrow,
     /// The leader is cut off again and again, while many read and write.
     Parted,
     /// Without backups and moves.
@@ -26,6 +28,24 @@ pub enum Sort {
     Rollback,
     /// Connections break in the middle of a write, while leaders change and little of the log is kept.
     Torn,
+}
+
+/// Narrow links, and the entries that are large for them.
+#[derive(Debug, Clone, Copy)]
+pub struct Narrow {
+    /// What each member can send.
+    pub bytes_per_second: u64,
+    /// The size of a large entry.
+    pub entry_bytes: u64,
+    /// When one is written among the faults.
+    pub entry_at: Duration,
+}
+
+impl Narrow {
+    /// How long one copy of a large entry needs on a link.
+    pub const fn wire_time(&self) -> Duration {
+        Duration::from_millis(self.entry_bytes * 1_000 / self.bytes_per_second)
+    }
 }
 
 /// The plan of one run.
@@ -39,6 +59,8 @@ pub struct Plan {
     pub turn: Duration,
     /// What the network is like.
     pub delay: Delay,
+    /// How narrow it is, if it is.
+    pub narrow: Option<Narrow>,
     /// Settings of the members.
     pub tuning: Tuning,
     /// The faults of this run.
@@ -72,6 +94,7 @@ impl Plan {
                 storage: true,
                 ..Self::plain(seed)
             },
+            _ if Chance::new(seed, "narrow").percent(20) => Self::sorted(seed, Sort::Narrow),
             _ => Self::plain(seed),
         }
     }
@@ -94,6 +117,7 @@ impl Plan {
                 most: millis(turn + chance.below(15)),
                 lost_percent: 0,
             },
+            narrow: None,
             tuning: Tuning {
                 heartbeat: millis(heartbeat),
                 election_min: millis(election_min),
@@ -126,6 +150,7 @@ impl Plan {
         match sort {
             Sort::Bare => plan.bare(),
             Sort::Lean => plan.lean(&chance),
+            Sort::Narrow => plan.narrow(&chance),
             Sort::Parted => plan.bare().parted(&chance),
             Sort::Plain => plan,
             Sort::Rollback => plan.bare().with_rollbacks(),
@@ -169,6 +194,36 @@ impl Plan {
             }
         }
         self
+    }
+
+    /// An entry needs at least three seconds for each follower. Timeouts are those of real servers, which a full queue must not
+    /// exceed. Long turns and a short phase of faults pay for the time on the wire.
+    fn narrow(mut self, chance: &Chance) -> Self {
+        let bytes_per_second = 125_000 * (1 + chance.below(10));
+        let (turn, unsafe_millis) = (Duration::from_millis(5), 5_000);
+        self.faults.retain(|_| chance.percent(50));
+        Self {
+            founders: 3,
+            turn,
+            delay: Delay {
+                least: turn,
+                most: self.delay.most.max(turn),
+                ..self.delay
+            },
+            narrow: Some(Narrow {
+                bytes_per_second,
+                entry_bytes: (3 * bytes_per_second).max(1 << 20),
+                entry_at: chance.millis(1_500, unsafe_millis - 500),
+            }),
+            tuning: Tuning {
+                snapshot_entries: self.tuning.snapshot_entries.max(60),
+                kept_entries: self.tuning.kept_entries,
+                ..Tuning::standard()
+            },
+            unsafe_time: Duration::from_millis(unsafe_millis),
+            control: false,
+            ..self
+        }
     }
 
     /// Leaders change often, but work gets on between the changes.

@@ -7,7 +7,7 @@ use crate::history::{Answer, Ask, History};
 use crate::invariants::{self, Invariant, Sight};
 use crate::machine;
 use crate::member::{Member, Setting, addresses};
-use crate::nemesis::Nemesis;
+use crate::nemesis::{Nemesis, leads};
 use crate::net::Net;
 use crate::operators::{self, Operators};
 use crate::places;
@@ -21,6 +21,13 @@ use std::time::Duration;
 
 /// How long a healed cluster may take to acknowledge a write at each member, and to agree.
 const LIVENESS: Duration = Duration::from_secs(40);
+
+/// Copies of a large entry that a narrow link may have to carry beside that: a forwarded one, one for each of four
+/// followers, and snapshots with two versions.
+const LARGE_COPIES: u32 = 10;
+
+/// How often a healed cluster is given a large entry: a change of leader may lose one.
+const LARGE_TRIES: u32 = 3;
 
 /// How long a healed cluster is left alone before its history is judged, at most: proposals that were on their way are
 /// answered within it.
@@ -121,6 +128,9 @@ impl Run {
         let net = Net::new(plan.delay, Chance::new(seed, "net"), trace.clone());
         let (history, story) = (History::default(), Story::default());
         let all = plan.founders + plan.spares;
+        if let Some(narrow) = plan.narrow {
+            (1..=all).for_each(|id| net.narrow(id, narrow.bytes_per_second));
+        }
         let storage = plan.storage.then(|| Storage::new(seed, plan.flaw, trace));
         Self {
             seed,
@@ -202,7 +212,14 @@ impl Run {
 
     /// All phases; gives how long healing took.
     fn play(&mut self) -> std::io::Result<Duration> {
+        let mut large = self.plan.narrow;
         while self.now < self.plan.unsafe_time && self.violations.is_empty() {
+            if let Some(narrow) = large.take_if(|it| it.entry_at <= self.now)
+                && let Some(seen) = self.order.pick(&self.chronicle.seen)
+            {
+                let ask = Ask::Large(narrow.entry_bytes);
+                self.workload.ask(&self.members[&seen.id], ask);
+            }
             self.nemesis
                 .step(self.now, &mut self.members, &self.setting)?;
             self.workload.step(self.now, &self.members);
@@ -219,6 +236,7 @@ impl Run {
         self.storage.iter_mut().for_each(Storage::heal);
         self.live()?;
         let healing = self.now - healed;
+        self.commit_large()?;
         self.finish_work(healed)?;
         let settled = self.now + SETTLING;
         while self.now < settled
@@ -240,6 +258,8 @@ impl Run {
     /// Waits until every member of the cluster has acknowledged a write, and all have applied the same.
     fn live(&mut self) -> std::io::Result<()> {
         let healed = self.now;
+        let wire_time = self.plan.narrow.map(|narrow| narrow.wire_time());
+        let patience = LIVENESS + wire_time.unwrap_or_default() * LARGE_COPIES;
         // By member: the operation, and in which of its lives it was asked.
         let mut asked: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
         while self.violations.is_empty() {
@@ -265,9 +285,9 @@ impl Run {
             if !asked.is_empty() && wanted.is_empty() && self.agree() && self.is_settled() {
                 return Ok(());
             }
-            if self.now - healed > LIVENESS {
+            if self.now - healed > patience {
                 self.violations.push(format!(
-                    "liveness: {LIVENESS:?} after all was healed members {wanted:?} have acknowledged no write, or not all agree, or not all are in their places, or sets lack pods: {:?}",
+                    "liveness: {patience:?} after all was healed members {wanted:?} have acknowledged no write, or not all agree, or not all are in their places, or sets lack pods: {:?}",
                     self.chronicle.seen.iter().map(|seen| &seen.says).collect::<Vec<_>>()
                 ));
                 return Ok(());
@@ -278,6 +298,32 @@ impl Run {
             self.look_on();
             self.turn();
         }
+        Ok(())
+    }
+
+    /// On narrow links, a large entry must be committed, and the writes behind it too. Its own client may get a timeout.
+    fn commit_large(&mut self) -> std::io::Result<()> {
+        let Some(narrow) = self.plan.narrow else {
+            return Ok(());
+        };
+        for _ in 0..LARGE_TRIES {
+            let ask = Ask::Large(narrow.entry_bytes);
+            let leader = self.members.values().find(|member| leads(member));
+            let operation = leader.map(|leader| self.workload.ask(leader, ask));
+            self.turn();
+            self.live()?;
+            if !self.violations.is_empty() {
+                return Ok(());
+            }
+            let mut changes = self.chronicle.revisions.values().flatten();
+            if operation.is_some() && changes.any(|(_, by)| *by == operation) {
+                self.nemesis.happened.insert("Narrow".into(), 1);
+                return Ok(());
+            }
+        }
+        self.violations.push(format!(
+            "liveness: none of {LARGE_TRIES} large entries was committed: {narrow:?}"
+        ));
         Ok(())
     }
 

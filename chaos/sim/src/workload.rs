@@ -7,7 +7,7 @@ use crate::trace::Trace;
 use pontoon_api::Revision;
 use pontoon_consensus::Consensus;
 use pontoon_state::{
-    Command, Outcome, Precondition, ProposeError, Replica as _, Transaction, encode,
+    Command, Key, Outcome, Precondition, ProposeError, Replica as _, Transaction, encode,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,6 +18,9 @@ const REGISTERS: u64 = 4;
 
 /// Revisions that a compaction leaves.
 const KEPT_REVISIONS: u64 = 40;
+
+/// The size of each object of a large entry: well below the limit of an object.
+const PART_BYTES: u64 = 256 << 10;
 
 /// All clients of a run.
 #[derive(Debug)]
@@ -149,6 +152,7 @@ async fn run(replica: &Arc<Consensus>, history: &History, id: u64, ask: &Ask) ->
             Command::Compact(Revision(present.saturating_sub(KEPT_REVISIONS)))
         }
         Ask::Put(register) => Command::Transact(put(register, id)),
+        Ask::Large(bytes) => Command::Transact(put_last(padding(*bytes, id), "large", id)),
         Ask::Add => Command::Transact(
             put(&format!("e{id}"), id).require(Precondition::Absent(key(&format!("e{id}")))),
         ),
@@ -191,12 +195,36 @@ async fn run(replica: &Arc<Consensus>, history: &History, id: u64, ask: &Ask) ->
     }
 }
 
+/// Objects of random digits, which compression only halves. They are not in the registers' namespace.
+fn padding(bytes: u64, id: u64) -> Transaction {
+    let chance = Chance::new(id, "padding");
+    let words = (0..PART_BYTES / 16).map(|_| format!("{:016x}", chance.number()));
+    let text = words.collect::<Vec<_>>().concat();
+    let mut transaction = Transaction::default();
+    for part in 0..bytes.div_ceil(PART_BYTES) {
+        let name = format!("part-{part}");
+        let object = serde_json::json!({
+            "apiVersion": "v1", "kind": "ConfigMap",
+            "metadata": {"namespace": "padding", "name": name, "uid": name},
+            "data": {"text": text},
+        });
+        let encoded = encode(&object).expect("an object with metadata encodes");
+        transaction = transaction.put(Key::new("configmaps", "padding", &name), encoded);
+    }
+    transaction
+}
+
 fn put(name: &str, id: u64) -> Transaction {
+    put_last(Transaction::default(), name, id)
+}
+
+/// As the last write, the register gets the transaction's revision.
+fn put_last(transaction: Transaction, name: &str, id: u64) -> Transaction {
     let object = serde_json::json!({
         "apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"namespace": "simulated", "name": name, "uid": name},
         "data": {"v": mark(id)},
     });
     let encoded = encode(&object).expect("an object with metadata encodes");
-    Transaction::default().put(key(name), encoded)
+    transaction.put(key(name), encoded)
 }

@@ -49,6 +49,14 @@ fn members_catch_up_after_connections_broke_inside_a_write() {
 }
 
 #[test]
+fn large_entries_are_committed_on_narrow_links_and_the_run_repeats() {
+    let output = simulate(&["--sort=narrow", "--twice", "--from=1", "--seeds=3"]);
+    passes(&output);
+    let summary = String::from_utf8_lossy(&output.stdout);
+    assert!(summary.contains("\"Narrow\": 3"), "{summary}");
+}
+
+#[test]
 fn seeds_that_found_bugs_find_no_more() {
     for line in include_str!("../seeds.txt").lines() {
         let mut words = line.split_whitespace();

@@ -79,7 +79,8 @@ impl AsyncWrite for SimStream {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         };
         let (from, to) = (open.members[self.end], open.members[1 - self.end]);
-        let (due, torn) = (now + state.delay(from, to), state.torn(from));
+        let (delay, torn) = (state.delay(from, to), state.torn(from));
+        let is_narrow = state.uplinks.contains_key(&from);
         let Some(open) = state.connections.get_mut(&self.connection) else {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         };
@@ -92,16 +93,16 @@ impl AsyncWrite for SimStream {
             pipe.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
-        // In order: nothing overtakes what was sent before it.
-        let due = pipe
-            .flight
-            .back()
-            .map_or(due, |(before, _)| due.max(*before));
         let (lacking, resets) = torn.unzip();
         let sent = &bytes[..bytes.len().saturating_sub(lacking.unwrap_or(0))];
         if pipe.resets.is_none() && !sent.is_empty() {
-            pipe.flight.push_back((due, Bytes::copy_from_slice(sent)));
             pipe.held_bytes += sent.len();
+            let sent = Bytes::copy_from_slice(sent);
+            if is_narrow {
+                pipe.unsent.push_back((delay, sent));
+            } else {
+                pipe.send(now + delay, sent);
+            }
         }
         pipe.resets = pipe.resets.or(resets);
         state.trace.bytes(self.connection, self.end, bytes);
