@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 /// Clients of each workload. With more than five of one register its history is slow to judge.
 const CLIENTS: u32 = 4;
 
-/// Watchers; their scopes are in `spawn`.
+/// Watchers of gRPC, and as many of REST; their scopes are in `spawn`.
 const WATCHERS: u32 = 3;
 
 /// Everything that clients do.
@@ -109,6 +109,9 @@ impl Load {
             };
             let (churn, servers) = (Arc::clone(&self.churn), self.servers.clone());
             let seed = seed.wrapping_add(u64::from(number)).wrapping_mul(7_919);
+            let (rest, at, own) = (Arc::clone(&churn), servers.clone(), scope.clone());
+            self.watchers
+                .spawn(async move { rest.rest_watcher(&at, number, own, !seed).await });
             self.watchers
                 .spawn(async move { churn.watcher(&servers, number, scope, seed).await });
         }

@@ -12,7 +12,8 @@
 //! | a deletion shows what was there | `watch-previous` |
 //! | "added" is said of what did not exist, "modified" of what did | `watch-is-create` |
 //!
-//! They are those of etcd's robustness tests. A stream that was cut in the middle of a transaction is not to blame for the rest.
+//! They are those of etcd's robustness tests. A stream that was cut in the middle of a transaction is not to blame for the rest,
+//! unless its client goes on from its last event ([`Stream::leave`]).
 
 use crate::ledger::{Change, Held, Ledger, Placed, Sighting, Version};
 use crate::verdict::{Anomaly, Verdict};
@@ -68,7 +69,7 @@ pub enum Item {
         key: u64,
         /// Its value; of a deletion the last one.
         value: u64,
-        /// By the transaction of this revision.
+        /// The change's own revision.
         revision: u64,
     },
     /// Everything up to this revision has been sent.
@@ -149,6 +150,24 @@ impl Stream {
             sightings.push(sighting(revision.saturating_sub(1), key, held));
         }
         sightings
+    }
+
+    /// The revision of the last that came.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reached(&self) -> u64 {
+        match self.items.last() {
+            Some(Item::Event { revision, .. } | Item::Bookmark(revision)) => *revision,
+            None => self.from,
+        }
+    }
+
+    /// Ends the stream as an ordinary client does, and gives the revision that the next one begins after: that of the last
+    /// event. This stream must have every change up to it, so the two have no gap and no repeat between them.
+    #[doc(hidden)]
+    pub fn leave(&mut self) -> u64 {
+        self.until = self.until.max(self.reached());
+        self.reached()
     }
 
     /// The revision a stream may go on from without a gap: up to it everything was seen.

@@ -3,19 +3,23 @@
 
 mod follow;
 mod pages;
+mod rest;
 
-use crate::limits::{CATCH_UP_PATIENCE, CHURNING, PACE_OF_FAILURE};
+use crate::limits::{
+    CATCH_UP_PATIENCE, CHURNED_AT_ONCE, CHURNING, PACE_OF_FAILURE, STREAMS_WITH_CUTS,
+};
 use crate::objects::{Servers, Stop, body, options, outcome, target};
 use crate::{Dot, DotEnd, Result};
 use anyhow::Context as _;
 use bytes::Bytes;
+use follow::Front;
 use pontoon_client::api::DeleteOptions;
 use pontoon_client::messages::applied::Action;
 use pontoon_client::{Client, ClientError};
 use pontoon_history::ledger::{Change, Ledger, Unplaced};
 use pontoon_history::paging::{self, List};
 use pontoon_history::watch::{self, Scope, Stream};
-use pontoon_history::{Moment, Outcome};
+use pontoon_history::{Anomaly, Moment, Outcome, Verdict};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
@@ -48,10 +52,27 @@ struct Seen {
     changes: Vec<Change>,
     unplaced: Vec<Unplaced>,
     acknowledged: Vec<(Moment, u64)>,
+    /// Revisions that a list of the past can ask for, each with the revision whose state it must show.
+    pasts: Vec<(u64, u64)>,
+    /// The revisions of changes that another of their transaction follows.
+    inside: BTreeSet<u64>,
     streams: Vec<Stream>,
     lists: Vec<List>,
     writes: Vec<Dot>,
     reads: Vec<Dot>,
+}
+
+impl Seen {
+    /// Takes in an acknowledged transaction, and the own revisions of its changes.
+    fn committed(&mut self, revision: u64, own: &[u64]) {
+        self.pasts.extend(own.iter().map(|at| (*at, revision)));
+        let inside = own.iter().copied().filter(|at| *at < revision);
+        self.inside.extend(inside.clone());
+        // The revision before the last change stands for the state before the first.
+        if let Some(first) = inside.min() {
+            self.pasts.push((revision - 1, first - 1));
+        }
+    }
 }
 
 fn name(key: u64) -> String {
@@ -123,10 +144,9 @@ impl Churn {
             let result = if random.random_ratio(1, 5) {
                 self.delete(&client, random.random_range(0..CHURNING)).await
             } else {
-                let mut keys = BTreeSet::from([random.random_range(0..CHURNING)]);
-                if random.random_ratio(1, 2) {
-                    keys.insert(random.random_range(0..CHURNING));
-                }
+                let keys: BTreeSet<u64> = (0..random.random_range(1..=CHURNED_AT_ONCE))
+                    .map(|_| random.random_range(0..CHURNING))
+                    .collect();
                 self.write(&client, &keys).await.map(|_| ())
             };
             let end = match &result {
@@ -233,21 +253,21 @@ impl Churn {
             }
         };
         seen.acknowledged.push((ended, response.revision));
+        let mut own = Vec::new();
         for applied in &response.results {
             let written = matches!(applied.action(), Action::Created | Action::Configured);
-            if let Some(key) = applied
-                .object
-                .as_ref()
-                .and_then(|object| key(&object.name))
-                .filter(|_| written)
+            if let Some(object) = applied.object.as_ref().filter(|_| written)
+                && let Some(key) = key(&object.name)
             {
+                own.push(object.revision);
                 seen.changes.push(Change {
-                    revision: response.revision,
+                    revision: object.revision,
                     key,
                     value: Some(value),
                 });
             }
         }
+        seen.committed(response.revision, &own);
         self.latest.fetch_max(response.revision, Ordering::SeqCst);
         Ok(response.revision)
     }
@@ -263,7 +283,22 @@ impl Churn {
         scope: Scope,
         seed: u64,
     ) -> anyhow::Result<()> {
-        follow::follow(self, servers, number, scope, seed).await
+        follow::follow(self, servers, Front::Grpc, number, scope, seed).await
+    }
+
+    /// The same over REST, without bookmarks.
+    ///
+    /// # Errors
+    /// When it cannot be made.
+    #[doc(hidden)]
+    pub async fn rest_watcher(
+        &self,
+        servers: &Servers,
+        number: u32,
+        scope: Scope,
+        seed: u64,
+    ) -> anyhow::Result<()> {
+        follow::follow(self, servers, Front::Rest, number, scope, seed).await
     }
 
     /// One client that reads lists in pages, until told to stop.
@@ -299,7 +334,13 @@ impl Churn {
         }
         // Both judgements rest on all that anybody saw.
         paging::learn(&mut ledger, &seen.lists);
-        let followed = watch::check(&mut ledger, &seen.streams);
+        let mut followed = watch::check(&mut ledger, &seen.streams);
+        let resumed_inside = |stream: &&Stream| seen.inside.contains(&stream.from);
+        let cuts = seen.streams.iter().filter(resumed_inside).count();
+        if cuts == 0 && seen.streams.len() >= STREAMS_WITH_CUTS {
+            let story = "no stream resumed inside a transaction";
+            followed = followed.and(Verdict::of(vec![Anomaly::new("watch-never-cut", story)]));
+        }
         let events: usize = seen.streams.iter().map(|stream| stream.items.len()).sum();
         let listed = paging::check(&mut ledger, &seen.acknowledged, &seen.lists);
         let of = |end| seen.lists.iter().filter(|list| list.end == end).count();
@@ -308,7 +349,7 @@ impl Churn {
                 name: "watch",
                 verdict: followed,
                 figures: format!(
-                    "{} streams, {events} events and bookmarks",
+                    "{} streams, {cuts} of them resumed inside a transaction; {events} events and bookmarks",
                     seen.streams.len()
                 ),
                 dots: seen.writes,

@@ -41,8 +41,20 @@ pub const CHURNING: u64 = 12;
 /// Items of a page: small, so that lists take many.
 pub const PAGE_ITEMS: u32 = 3;
 
-/// Changes that a watcher may have seen when it leaves a good stream to come back, as clients do; every fourth stays this many times longer.
+/// Changes that a watcher may have seen when it leaves a good stream to come back, as clients do; a few stay many times longer.
 pub const CHANGES_PER_STREAM: usize = 400;
+
+/// The most changes of a brief stream. Most are brief, so that many end inside a transaction.
+pub(crate) const CHANGES_PER_BRIEF_STREAM: usize = 8;
+
+/// Objects that one transaction of the churn writes, at most.
+pub(crate) const CHURNED_AT_ONCE: usize = 4;
+
+/// Streams of which some must have resumed inside a transaction. About one in three does.
+pub(crate) const STREAMS_WITH_CUTS: usize = 100;
+
+/// How long a REST watcher waits for its next event before it asks another server. It has no pings that tell a dead one.
+pub(crate) const WATCH_SILENCE: Duration = Duration::from_secs(3);
 
 /// How long watchers may take to see the last change, once all is healed, on a busy machine.
 pub const CATCH_UP_PATIENCE: Duration = Duration::from_secs(60);

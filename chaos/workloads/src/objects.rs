@@ -3,6 +3,10 @@
 use crate::limits::{CALL_DEADLINE, PACE, PACE_OF_FAILURE, REST};
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
+use http_body_util::Empty;
+use hyper::body::Incoming;
+use hyper::{Request, Response, Uri, header};
+use hyper_util::rt::TokioIo;
 use pontoon_client::messages::{Object, Target, WriteOptions};
 use pontoon_client::transport::Config;
 use pontoon_client::{Client, ClientError, Transport};
@@ -12,6 +16,12 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::ServerName;
+
+/// What most REST clients speak.
+const HTTP_1: &[&[u8]] = &[b"http/1.1"];
 
 /// Tells clients when to stop, and how long to rest between operations.
 #[derive(Debug, Clone, Default)]
@@ -90,6 +100,24 @@ impl Servers {
             user_agent: "pontoon-chaos".to_owned(),
         };
         Transport::new(&config).context("a transport")
+    }
+
+    /// A GET of the REST API at one server, on a connection of its own that ends with the answer's body.
+    pub(crate) async fn get(&self, number: usize, path: &str) -> Result<Response<Incoming>> {
+        let url: Uri = self.urls[number % self.urls.len()].parse()?;
+        let authority = url.authority().context("a server's URL has no host")?;
+        let name = self.kubeconfig.server_name.as_deref();
+        let name = ServerName::try_from(name.unwrap_or(authority.host()).to_owned())?;
+        let connector = TlsConnector::from(self.kubeconfig.client_config(HTTP_1)?);
+        let socket = TcpStream::connect(authority.as_str()).await?;
+        let secured = Box::pin(connector.connect(name, socket)).await?;
+        let handshake = hyper::client::conn::http1::handshake(TokioIo::new(secured));
+        let (mut sender, connection) = Box::pin(handshake).await?;
+        tokio::spawn(connection);
+        let request = Request::get(path)
+            .header(header::HOST, authority.as_str())
+            .body(Empty::<Bytes>::new())?;
+        Ok(sender.send_request(request).await?)
     }
 
     /// A client of one server and no other.

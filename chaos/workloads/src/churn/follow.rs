@@ -1,7 +1,9 @@
-//! A watcher: follows one stream after another, each from where the last was whole.
+//! A watcher: follows one stream after another, each from the last event of the one before.
 
-use super::{Churn, DIVISOR, NAMESPACE, key};
-use crate::limits::{CATCH_UP_PATIENCE, CHANGES_PER_STREAM, PACE_OF_FAILURE};
+use super::{Churn, DIVISOR, NAMESPACE, key, rest};
+use crate::limits::{
+    CATCH_UP_PATIENCE, CHANGES_PER_BRIEF_STREAM, CHANGES_PER_STREAM, PACE_OF_FAILURE,
+};
 use crate::objects::{Servers, number as value_of, target};
 use futures::StreamExt as _;
 use pontoon_client::api::Selection;
@@ -16,9 +18,17 @@ use std::time::Duration;
 /// How often a watcher looks whether it has seen everything.
 const LOOK: Duration = Duration::from_millis(100);
 
+/// The API that a watcher uses.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Front {
+    Grpc,
+    Rest,
+}
+
 pub(super) async fn follow(
     churn: &Churn,
     servers: &Servers,
+    front: Front,
     number: u32,
     scope: Scope,
     seed: u64,
@@ -31,51 +41,85 @@ pub(super) async fn follow(
         // Another server each time: time must not go backwards between them.
         let server = random.random_range(0..servers.count());
         let mut stream = Stream {
-            name: format!("watcher {number}, stream {attempt} from {from}, server {server}"),
+            name: format!(
+                "{front:?} watcher {number}, stream {attempt} from {from}, server {server}"
+            ),
             scope: scope.clone(),
             from,
             present: None,
             items: Vec::new(),
             until: 0,
         };
-        let stays = if random.random_ratio(1, 4) { 20 } else { 1 };
-        let leave_after = stays * random.random_range(CHANGES_PER_STREAM / 4..CHANGES_PER_STREAM);
-        let ended = read(churn, &servers.client(server)?, &mut stream, leave_after).await;
-        let over = matches!(ended, Ok(End::Over)) || churn.is_over(0);
+        let leave_after = length(front, &mut random);
+        let ended = match front {
+            Front::Grpc => {
+                let client = servers.client(server)?;
+                let ended = Box::pin(read(churn, &client, &mut stream, leave_after)).await;
+                ended.unwrap_or_else(|error| match error.is_expired() {
+                    true => End::Expired,
+                    false => End::Broken,
+                })
+            }
+            Front::Rest => {
+                let ended = rest::read(churn, (servers, server), &mut stream, leave_after);
+                Box::pin(ended).await.unwrap_or(End::Broken)
+            }
+        };
+        let over = ended == End::Over || churn.is_over(&stream);
         if over && let Some((last, _)) = churn.last.get() {
             // Whoever was there to the end must have seen everything, and everybody had the time to be.
             stream.until = *last;
         }
-        let expired = ended.as_ref().is_err_and(ClientError::is_expired);
         if over || stream.present.is_some() || from != 0 {
-            from = if expired { 0 } else { stream.resume_from() };
+            let reached = stream.leave();
+            from = if ended == End::Expired { 0 } else { reached };
             churn.seen().streams.push(stream);
         }
         if over {
             return Ok(());
         }
-        if ended.is_err() {
+        if ended != End::Left {
             tokio::time::sleep(PACE_OF_FAILURE).await;
         }
     }
 }
 
-impl Churn {
-    /// Whether a watcher that has come to revision `reached` has seen everything, or had its time to.
-    fn is_over(&self, reached: u64) -> bool {
-        let last = self.last.get();
-        last.is_some_and(|(last, at)| reached >= *last || at.elapsed() > CATCH_UP_PATIENCE)
+/// After how many items a watcher leaves a good stream. gRPC's watchers also keep some through many faults.
+fn length(front: Front, random: &mut StdRng) -> usize {
+    let usual = random.random_range(CHANGES_PER_STREAM / 4..CHANGES_PER_STREAM);
+    match (front, random.random_range(0..8_u8)) {
+        (Front::Grpc, 0) => 20 * usual,
+        (Front::Grpc, 1..4) | (Front::Rest, 0) => usual,
+        _ => random.random_range(1..=CHANGES_PER_BRIEF_STREAM),
     }
 }
 
-enum End {
+impl Churn {
+    /// Whether a stream has come to the last change in its scope, or had its time to.
+    pub(super) fn is_over(&self, stream: &Stream) -> bool {
+        let Some((last, at)) = self.last.get() else {
+            return false;
+        };
+        let seen = self.seen();
+        let own = seen.changes.iter().filter(|it| stream.scope.holds(it.key));
+        let last = own.map(|it| it.revision).max().unwrap_or(*last);
+        stream.reached() >= last || at.elapsed() > CATCH_UP_PATIENCE
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum End {
     /// The stream was closed, or the watcher left it.
     Left,
     /// There is nothing more to see.
     Over,
+    /// Its revision is compacted: the next one begins with what exists.
+    Expired,
+    /// It failed.
+    Broken,
 }
 
-fn selection(scope: &Scope) -> Selection {
+pub(super) fn selection(scope: &Scope) -> Selection {
     let (labels, fields) = match scope {
         Scope::All => (
             format!(
@@ -116,7 +160,7 @@ async fn read(
     let mut present: Option<Vec<(u64, Version)>> = (stream.from == 0).then(Vec::new);
     while stream.items.len() < leave_after {
         let event = match tokio::time::timeout(LOOK, events.next()).await {
-            Err(_) if churn.is_over(reached(stream)) => return Ok(End::Over),
+            Err(_) if churn.is_over(stream) => return Ok(End::Over),
             Err(_) => continue,
             Ok(None) => return Ok(End::Left),
             Ok(Some(event)) => event?,
@@ -148,14 +192,6 @@ async fn read(
     Ok(End::Left)
 }
 
-/// The revision of the last that came.
-fn reached(stream: &Stream) -> u64 {
-    match stream.items.last() {
-        Some(Item::Event { revision, .. } | Item::Bookmark(revision)) => *revision,
-        None => stream.from,
-    }
-}
-
 fn item(event: &WatchEvent) -> Option<Item> {
     let kind = match event.r#type() {
         Type::Bookmark => return Some(Item::Bookmark(event.revision)),
@@ -169,6 +205,6 @@ fn item(event: &WatchEvent) -> Option<Item> {
         kind,
         key: key(&object.name)?,
         value: value_of(object),
-        revision: event.revision,
+        revision: object.revision,
     })
 }

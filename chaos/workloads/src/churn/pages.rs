@@ -11,7 +11,6 @@ use pontoon_history::ledger::Version;
 use pontoon_history::paging::{End, List, Page};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
@@ -32,22 +31,19 @@ pub(super) async fn list(
     while !stop.said() {
         let since = Instant::now();
         count += 1;
-        let latest = churn.latest.load(Ordering::SeqCst);
         // Of the last moments, or of so long ago that it may be forgotten.
-        let ago = if random.random_ratio(1, 4) {
-            10_000
-        } else {
-            200
-        };
-        let past = latest.saturating_sub(random.random_range(0..ago));
+        let ago: usize = if random.random_ratio(1, 4) { 3_000 } else { 60 };
+        let ago = random.random_range(0..ago);
+        let past = churn.seen().pasts.iter().nth_back(ago).copied();
+        let past = past.filter(|_| random.random_ratio(1, 3));
         let mut list = List {
             name: format!("lister {number}, list {count}"),
             invoked: churn.now(),
-            at: (past > 0 && random.random_ratio(1, 3)).then_some(past),
+            at: past.map(|(_, shown)| shown),
             pages: Vec::new(),
             end: End::Complete,
         };
-        read(&mut client, &mut list).await;
+        read(&mut client, past.map(|(asked, _)| asked), &mut list).await;
         let end = match list.end {
             End::Complete | End::Expired => DotEnd::Done,
             End::Broken => DotEnd::Failed,
@@ -61,10 +57,10 @@ pub(super) async fn list(
 }
 
 /// Reads one page after another, with a pause in which objects change.
-async fn read(client: &mut Objects, list: &mut List) {
+async fn read(client: &mut Objects, asked: Option<u64>, list: &mut List) {
     let mut token = String::new();
     loop {
-        let answered = match page(client, list.at, token).await {
+        let answered = match page(client, asked, token).await {
             Ok(answered) => answered,
             Err(end) => {
                 list.end = end;
@@ -78,8 +74,10 @@ async fn read(client: &mut Objects, list: &mut List) {
             };
             Some((key(&object.name)?, version))
         });
+        // The revision that a transaction leaves out is another name for the one before the transaction.
+        let is_alias = |shown: &u64| asked == Some(answered.revision) && *shown < answered.revision;
         list.pages.push(Page {
-            revision: answered.revision,
+            revision: list.at.filter(is_alias).unwrap_or(answered.revision),
             items: known.collect(),
             // Objects that the cluster itself puts into each namespace are counted there, and not
             // here.

@@ -192,6 +192,29 @@ fn each_broken_guarantee_of_a_stream_is_found_by_name() {
 }
 
 #[test]
+fn a_client_that_resumes_inside_a_transaction_may_have_no_gap_and_no_repeat() {
+    // One transaction adds keys 1 and 2. The client leaves after the first event.
+    let judged = |revisions: [u64; 2], rest: &[usize]| {
+        let mut ledger = Ledger::default();
+        let mut events = Vec::new();
+        for (key, revision) in (1..).zip(revisions) {
+            ledger.attempt(key, 7);
+            learn(&mut ledger, revision, key, Some(7));
+            events.push(event(Kind::Added, key, 7, revision));
+        }
+        let mut first = stream_of("first", 0, vec![events[0]]);
+        let rest = rest.iter().map(|index| events[*index]).collect();
+        let mut second = stream_of("second", first.leave(), rest);
+        second.until = revisions[1];
+        watch::check(&mut ledger, &[first, second])
+    };
+    assert_eq!(judged([1, 3], &[1]), Verdict::Valid);
+    finds(&judged([1, 3], &[]), "watch-reliable");
+    finds(&judged([1, 3], &[0, 1]), "watch-resumable");
+    finds(&judged([1, 1], &[]), "watch-atomic");
+}
+
+#[test]
 fn two_streams_that_tell_different_histories_are_found() {
     let (mut ledger, stream) = streams();
     ledger.attempt(3, 77_777);
