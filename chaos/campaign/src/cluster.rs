@@ -1,7 +1,8 @@
 //! The servers under test.
 
 use crate::limits::{
-    BURST_CLIENTS, HISTORY_SECONDS, LOOK, NODES, PROBE_DEADLINE, SNAPSHOT_ENTRIES, START_PATIENCE,
+    BURST_CLIENTS, HISTORY_SECONDS, LARGE_DEADLINE, LOOK, NODES, PROBE_DEADLINE, SNAPSHOT_ENTRIES,
+    START_PATIENCE,
 };
 use anyhow::{Context as _, Result, anyhow};
 use futures::StreamExt as _;
@@ -12,7 +13,7 @@ use pontoon_launcher::arguments::{self, Mode};
 use pontoon_launcher::{Daemon, retry, run, tail};
 use pontoon_nemesis::machines::Machines;
 use pontoon_workloads::Servers;
-use pontoon_workloads::objects::{body, options, target};
+use pontoon_workloads::objects::{self, body, options, target};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -48,9 +49,19 @@ impl Drop for Reader {
 
 impl Cluster {
     /// Starts `count` servers and waits until all of them are members. The calling thread is in the
-    /// clients' network from then on.
-    pub(crate) fn found(ground: &Path, count: usize, seed: u64, program: PathBuf) -> Result<Self> {
-        let machines = Machines::new(ground, "campaign", count, seed)?;
+    /// clients' network from then on. Each server has `memory_bytes`, unless that is zero.
+    pub(crate) fn found(
+        ground: &Path,
+        count: usize,
+        seed: u64,
+        program: PathBuf,
+        memory_bytes: u64,
+    ) -> Result<Self> {
+        let mut machines = Machines::new(ground, "campaign", count, seed)?;
+        if memory_bytes > 0 {
+            let capped = machines.cap_memory(memory_bytes);
+            capped.context("limit the servers' memory; --memory-mib 0 runs without a limit")?;
+        }
         machines.enter_clients()?;
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
@@ -342,6 +353,35 @@ impl Cluster {
             .filter(|done| std::future::ready(*done))
             .count();
         Ok(self.runtime.block_on(writes))
+    }
+
+    /// Writes so many objects with this text through one server, in one transaction.
+    pub(crate) fn write_large(&self, number: usize, text: &str, parts: u64) -> Result<()> {
+        let _inside = self.runtime.enter();
+        let client = self
+            .servers()?
+            .client(number)?
+            .with_deadline(LARGE_DEADLINE);
+        let part = |part| body("default", &format!("large-{part}"), "large", text, None);
+        let write = client.apply((0..parts).map(part).collect(), "default", options());
+        self.runtime.block_on(write)?;
+        Ok(())
+    }
+
+    /// Whether the last [`Cluster::write_large`] that was committed had this text.
+    pub(crate) fn holds_large(&self, number: usize, text: &str) -> bool {
+        let get = async |client: Client| client.get(target("default", "large-0"), 0).await;
+        matches!(self.probe(number, get), Ok(Ok(object)) if objects::text(&object) == text)
+    }
+
+    /// Names each server that the kernel has killed at its memory limit. Its end alone could pass
+    /// for the effect of a fault.
+    pub(crate) fn oom_kills(&self) -> Vec<String> {
+        let killed = (0..self.machines.count()).filter_map(|number| {
+            let kills = self.machines.machine(number).oom_kills();
+            (kills > 0).then(|| format!("server {number} was OOM-killed {kills} times"))
+        });
+        killed.collect()
     }
 
     /// Whether a server answers a linearizable read.

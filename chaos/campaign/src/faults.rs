@@ -2,6 +2,7 @@
 
 mod heal;
 mod inject;
+mod large;
 mod lasting;
 
 pub(crate) use inject::inject;
@@ -44,6 +45,8 @@ pub(crate) enum Kind {
     Distance,
     IdleReaders,
     Rollback,
+    Narrow,
+    LargeWrites,
 }
 
 /// What shows that a fault took effect: one that did not is not counted.
@@ -67,7 +70,7 @@ use Sign::{Calls, Clock, Deed, Ended, Frames, Stopped};
 
 /// Each kind: its name, the fewest servers that can have it and come back without loss, and its
 /// sign.
-const KINDS: [(Kind, &str, usize, Sign); 32] = [
+const KINDS: [(Kind, &str, usize, Sign); 34] = [
     (Kind::Kill, "kill", 1, Ended),
     (Kind::KillMajority, "kill-majority", 3, Ended),
     (Kind::KillAll, "kill-all", 1, Ended),
@@ -100,6 +103,8 @@ const KINDS: [(Kind, &str, usize, Sign); 32] = [
     (Kind::Distance, "distance", 3, Deed),
     (Kind::IdleReaders, "idle-readers", 1, Deed),
     (Kind::Rollback, "rollback", 3, Deed),
+    (Kind::Narrow, "narrow", 3, Frames),
+    (Kind::LargeWrites, "large-writes", 1, Deed),
 ];
 
 /// A fault that is there.
@@ -192,6 +197,7 @@ impl Kind {
         match self {
             Self::Halves | Self::OneWay | Self::Ring | Self::Bridge | Self::IsolateLeader => crash,
             Self::Loss | Self::Delay => crash || other,
+            Self::LargeWrites => crash,
             _ => false,
         }
     }

@@ -129,3 +129,25 @@ pub(crate) const AFTERMATH: Duration = Duration::from_secs(2);
 
 /// Writes that a rolled-back server forgets, beside those of the workloads. Any number shows the fault.
 pub(crate) const ROLLBACK_WRITES: u64 = 20;
+
+/// The rates of narrow links, in Mbit/s.
+pub(crate) const NARROW_MEGABITS: RangeInclusive<u64> = 1..=10;
+
+/// How long a large entry needs on a narrow link, at least: longer than any answer between servers may take.
+pub(crate) const LARGE_WIRE_SECONDS: u64 = 3;
+
+/// Sizes of a large entry. The most is below the 4 MiB that gRPC takes by default.
+pub(crate) const LARGE_BYTES: RangeInclusive<u64> = 1_000_000..=3_750_000;
+
+/// The size of each object of a large entry.
+pub(crate) const LARGE_PART_BYTES: u64 = 125_000;
+
+/// How long a cluster on narrow links may take to commit a large entry and a write behind it. A
+/// forwarded entry passes two links of eight seconds each, beside the workloads.
+pub(crate) const NARROW_PATIENCE: Duration = Duration::from_secs(120);
+
+/// How long the client of a large entry waits.
+pub(crate) const LARGE_DEADLINE: Duration = Duration::from_secs(30);
+
+/// Large entries in a row: more than the 64 MB that a log keeps.
+pub(crate) const LARGE_WRITES: usize = 20;

@@ -8,7 +8,7 @@
 //! - a verdict is not "valid";
 //! - a fault had no effect, or a requested fault was never injected;
 //! - there were too few operations;
-//! - a server ended by itself or panicked;
+//! - a server ended by itself, panicked or was OOM-killed;
 //! - the cluster did not recover after a fault.
 //!
 //! Each run leaves a page, its figures for [`tally`], and histories. A failed run also leaves the
@@ -64,6 +64,9 @@ struct Arguments {
     /// twenty minutes on. An hour is 3600 seconds.
     #[arg(long, conflicts_with_all = ["rounds", "faults", "dense"])]
     steady: bool,
+    /// The memory limit of each server's cgroup; 0 is none.
+    #[arg(long, default_value_t = 512)]
+    memory_mib: u32,
     #[command(flatten)]
     places: Places,
     /// Prints the kinds of fault, and does nothing.
@@ -101,8 +104,9 @@ fn run(arguments: &Arguments) -> Result<bool> {
         false => faults::chosen(&arguments.faults, arguments.servers)?,
     };
     let (ground, program) = (&arguments.places.ground, arguments.places.program()?);
-    let mut cluster =
-        Cluster::found(ground, arguments.servers, seed, program).context("found the cluster")?;
+    let memory_bytes = u64::from(arguments.memory_mib) << 20;
+    let mut cluster = Cluster::found(ground, arguments.servers, seed, program, memory_bytes)
+        .context("found the cluster")?;
     let start = Instant::now();
     println!(
         "seed {seed}: {} servers answer; {} kinds of fault",
@@ -133,6 +137,7 @@ fn run(arguments: &Arguments) -> Result<bool> {
     failures.extend(complaints);
     failures.extend(load::complaints(&results, busy));
     failures.extend(cluster.panics());
+    failures.extend(cluster.oom_kills());
     let missing: Vec<&str> = kinds
         .iter()
         .map(|kind| kind.name())
@@ -198,8 +203,8 @@ fn repeat(arguments: &Arguments, seed: u64) -> String {
         None => format!("--seconds {}", arguments.seconds),
     };
     let mut command = format!(
-        "make chaos CHAOS=\"--servers {} {length} --seed {seed}",
-        arguments.servers
+        "make chaos CHAOS=\"--servers {} {length} --seed {seed} --memory-mib {}",
+        arguments.servers, arguments.memory_mib
     );
     for (given, flag) in [
         (arguments.some, " --some"),

@@ -6,8 +6,10 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// One of each family: a crash, lost writes on all disks at once, a cut network, a stopped majority, another member, a snapshot.
-const FAULTS: &str = "kill,power-cut-all,isolate-leader,pause-majority,replace,snapshot-storm";
+/// One of each family: a crash, lost writes on all disks at once, a cut network, a stopped majority, another member, a snapshot,
+/// a large entry on narrow links.
+const FAULTS: &str =
+    "kill,power-cut-all,isolate-leader,pause-majority,replace,snapshot-storm,narrow";
 
 #[test]
 fn a_short_campaign_shows_nothing_wrong_and_leaves_nothing_behind() {

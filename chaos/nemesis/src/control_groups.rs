@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 const NOTES: &str = "control-groups";
-const ROOT: &str = "/sys/fs/cgroup";
+pub(crate) const ROOT: &str = "/sys/fs/cgroup";
 
 /// Notes the groups `pontoon/INSTANCE` that these processes are in, and this one is not.
 pub(crate) fn note(directory: &Path, processes: &[u32]) -> Result<()> {
@@ -19,6 +19,11 @@ pub(crate) fn note(directory: &Path, processes: &[u32]) -> Result<()> {
         .map(|it| format!("{it}\n"))
         .collect();
     Ok(fs::write(directory.join(NOTES), lines)?)
+}
+
+/// Notes the one group `pontoon/INSTANCE` of a directory.
+pub(crate) fn note_one(directory: &Path, group: &str) -> Result<()> {
+    Ok(fs::write(directory.join(NOTES), format!("{group}\n"))?)
 }
 
 /// Removes the noted groups. The kernel refuses that for a group with a process.

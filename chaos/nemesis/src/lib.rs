@@ -1,10 +1,11 @@
 //! Runs real servers in their own network namespaces, and injects faults.
 //!
 //! * [`switch`] carries frames between the servers. It can delay, lose, double, hold and release
-//!   them, or cut one direction.
+//!   them, or cut or narrow one direction.
 //! * [`disk`] is a file system that knows which data was synced. It can lose the rest in a power
 //!   cut, tear writes, fail them, or be full.
-//! * [`machines`] starts servers on both. It can kill and pause them and change their clocks.
+//! * [`machines`] starts servers on both. It can kill and pause them, change their clocks, and
+//!   limit their memory.
 //! * [`host`] is a machine for a node with real pods. A power cut ends all its processes, and its
 //!   kernel forgets links, routes and rules.
 //! * [`damage`] changes bytes in the files of a stopped server.
@@ -23,6 +24,7 @@ pub mod ground;
 pub mod host;
 pub mod limits;
 pub mod machines;
+mod memory;
 pub mod switch;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

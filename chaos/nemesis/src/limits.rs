@@ -19,3 +19,6 @@ pub const IDLE_LIMIT: Duration = Duration::from_secs(10);
 
 /// Between two looks at whether it still is.
 pub const IDLE_POLL: Duration = Duration::from_millis(5);
+
+/// How long the full queue of a narrow link takes to empty. Further frames are lost, as with `tc qdisc add … tbf latency 50ms`.
+pub(crate) const NARROW_QUEUE: Duration = Duration::from_millis(50);

@@ -4,6 +4,7 @@
 use crate::disk::{Cut, Disk};
 use crate::ground::Ground;
 use crate::limits::END_PATIENCE;
+use crate::memory::MemoryCap;
 use crate::switch::Switch;
 use anyhow::{Context as _, Result, bail};
 use nix::sys::signal::Signal;
@@ -34,6 +35,7 @@ pub struct Machine {
     pub program: Daemon,
     disk: Disk,
     namespace: String,
+    memory: Option<MemoryCap>,
     /// What `FAKETIME` is for the next start: `+3600s`, `+0 x2`; empty for the true time.
     pub clock: String,
     /// Whether the program's own monotonic clock is wrong too: needed for another rate.
@@ -64,6 +66,7 @@ impl Machines {
                 program: Daemon::new(ground.directory().join(format!("server-{number}.log"))),
                 disk: Disk::new(&place, seed.wrapping_mul(31).wrapping_add(number as u64))?,
                 namespace,
+                memory: None,
                 clock: String::new(),
                 monotonic_too: false,
             });
@@ -75,6 +78,19 @@ impl Machines {
             nodes,
             ground,
         })
+    }
+
+    /// Gives each machine so much memory, from its program's next start on.
+    ///
+    /// # Errors
+    /// When the cgroups cannot be made.
+    #[doc(hidden)]
+    pub fn cap_memory(&mut self, bytes: u64) -> Result<()> {
+        for (number, machine) in self.machines.iter_mut().enumerate() {
+            let notes = self.ground.directory().join(format!("memory-{number}"));
+            machine.memory = Some(MemoryCap::new(&notes, &machine.namespace, bytes)?);
+        }
+        Ok(())
     }
 
     /// How many there are.
@@ -206,6 +222,9 @@ impl Machine {
     /// When it cannot be started, or one runs.
     pub fn start(&mut self, program: &Path, arguments: &[String]) -> Result<()> {
         let mut command = inside(&self.namespace);
+        if let Some(memory) = &self.memory {
+            memory.enter(&mut command);
+        }
         if !self.clock.is_empty() {
             if !Path::new(FAKETIME).exists() {
                 bail!("{FAKETIME} is not there: install Debian's package faketime");
@@ -231,6 +250,13 @@ impl Machine {
             self.program.stop(Signal::SIGKILL, END_PATIENCE)?;
         }
         Ok(())
+    }
+
+    /// How often the kernel has killed its program at the limit of [`Machines::cap_memory`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn oom_kills(&self) -> u64 {
+        self.memory.as_ref().map_or(0, MemoryCap::oom_kills)
     }
 
     /// Stops the program where it is.

@@ -3,17 +3,20 @@
 //! The kernel that this runs on has no netem; a switch of one's own can also hold frames and release them later, which no queueing
 //! discipline does. Addresses are given by port, so nothing is learnt and nothing floods but broadcasts.
 
+mod bottleneck;
 mod tap;
 
 use crate::limits::{FRAME_BYTES, FRAMES_UNDER_WAY};
 use crate::lock;
 use anyhow::Result;
+use bottleneck::Bottleneck;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::fs::File;
 use std::io::{Read as _, Write as _};
+use std::num::NonZeroU64;
 use std::os::fd::AsFd as _;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
@@ -48,6 +51,8 @@ pub struct Switch {
 struct Core {
     devices: Vec<File>,
     rules: Mutex<Vec<Vec<Rule>>>,
+    /// The directions that are narrow.
+    bottlenecks: Mutex<BTreeMap<(usize, usize), Bottleneck>>,
     waiting: Mutex<BinaryHeap<Waiting>>,
     woken: Condvar,
     ended: AtomicBool,
@@ -109,6 +114,7 @@ impl Switch {
         let core = Arc::new(Core {
             devices: devices?,
             rules: Mutex::new(vec![vec![Rule::default(); count]; count]),
+            bottlenecks: Mutex::default(),
             waiting: Mutex::default(),
             woken: Condvar::new(),
             ended: AtomicBool::new(false),
@@ -144,8 +150,16 @@ impl Switch {
         self.set(other, one, rule);
     }
 
+    /// Limits the rate of frames from one port to another, beside what their rule does.
+    #[doc(hidden)]
+    pub fn narrow(&self, from: usize, to: usize, bytes_per_second: NonZeroU64) {
+        let bottleneck = Bottleneck::new(bytes_per_second, Instant::now());
+        lock(&self.core.bottlenecks).insert((from, to), bottleneck);
+    }
+
     /// Lets everything pass again, and what was held.
     pub fn heal(&self) {
+        lock(&self.core.bottlenecks).clear();
         for row in lock(&self.core.rules).iter_mut() {
             row.fill(Rule::default());
         }
@@ -203,11 +217,21 @@ impl Core {
             return;
         }
         let copies = 1 + usize::from(percent(rule.duplicate_percent));
-        if copies > 1 || rule.hold || !rule.delay.is_zero() {
+        let now = Instant::now();
+        let passed = match lock(&self.bottlenecks).get_mut(&(from, to)) {
+            Some(bottleneck) => bottleneck.admit(frame.len(), now),
+            None => Some(now),
+        };
+        let Some(passed) = passed else {
+            self.stopped.fetch_add(1, Ordering::Relaxed);
+            return;
+        };
+        let delay = rule.delay + (passed - now);
+        if copies > 1 || rule.hold || !delay.is_zero() {
             self.stopped.fetch_add(1, Ordering::Relaxed);
         }
         for _ in 0..copies {
-            if !rule.hold && rule.delay.is_zero() && rule.jitter.is_zero() {
+            if !rule.hold && delay.is_zero() && rule.jitter.is_zero() {
                 self.send(to, frame);
                 continue;
             }
@@ -215,7 +239,7 @@ impl Core {
             let mut waiting = lock(&self.waiting);
             if waiting.len() < FRAMES_UNDER_WAY {
                 waiting.push(Waiting {
-                    due: Instant::now() + rule.delay + jitter,
+                    due: now + delay + jitter,
                     order: self.order.fetch_add(1, Ordering::Relaxed),
                     from,
                     to,

@@ -332,3 +332,18 @@ fn a_power_cut_does_not_wait_for_another_mount_namespace_that_has_the_disk() {
     other.kill().unwrap();
     assert_eq!(other.wait().unwrap().code(), None, "it had ended by itself");
 }
+
+#[test]
+fn a_program_that_exceeds_its_machines_memory_is_killed_and_counted() {
+    let parent = tempfile::tempdir().unwrap();
+    let mut machines = Machines::new(parent.path(), "memory", 1, 1).unwrap();
+    machines.cap_memory(32 << 20).unwrap();
+    let machine = machines.machine_mut(0);
+    // dd keeps one block in memory.
+    for (block, kills) in [("bs=1M", 0), ("bs=128M", 1)] {
+        let arguments = ["if=/dev/zero", "of=/dev/null", "count=1", block].map(str::to_owned);
+        machine.start(Path::new("dd"), &arguments).unwrap();
+        await_that("dd ends", || machine.program.ended().is_some());
+        assert_eq!(machine.oom_kills().min(1), kills, "{block}");
+    }
+}

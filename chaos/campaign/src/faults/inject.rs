@@ -1,6 +1,6 @@
 //! How each kind of fault is done. What was done is taken back by [`Cluster::heal`].
 
-use super::{Injected, Kind, lasting};
+use super::{Injected, Kind, large, lasting};
 use crate::cluster::Cluster;
 use crate::limits::{
     INSTALL_PATIENCE, LOOK, NODES_SPEAK, ROLLBACK_WRITES, SNAPSHOT_ENTRIES, STORMS, TRANSFERS,
@@ -117,6 +117,8 @@ pub(crate) fn inject(kind: Kind, cluster: &mut Cluster, random: &mut StdRng) -> 
         Kind::RotateKey => lasting::rotate(cluster, &order),
         Kind::Distance => Ok(lasting::distance(cluster, random)),
         Kind::IdleReaders => lasting::idle_readers(cluster, &order),
+        Kind::Narrow => large::narrow(cluster, random, one),
+        Kind::LargeWrites => Ok(large::writes(cluster, random, one)),
     }
 }
 
