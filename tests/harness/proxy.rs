@@ -115,9 +115,16 @@ impl ProxyProcess {
     /// [`ProxyProcess::start`], with another kubeconfig.
     #[must_use]
     pub fn start_as(servers: &Servers, kubeconfig: PathBuf) -> Self {
+        Self::start_program(servers, &binary(), kubeconfig)
+    }
+
+    /// [`ProxyProcess::start_as`], with another version of the program.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn start_program(servers: &Servers, program: &Path, kubeconfig: PathBuf) -> Self {
         let directory = servers.directory().join("proxy");
         let mut command =
-            Caller::new(servers, kubeconfig).command(binary(), ["proxy", "--data-dir"]);
+            Caller::new(servers, kubeconfig).command(program, ["proxy", "--data-dir"]);
         let log = directory.with_extension("log");
         let mut daemon = must(Daemon::spawn(command.arg(&directory), log));
         must(daemon.await_words("Serving https://", PATIENCE));

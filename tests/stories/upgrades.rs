@@ -3,6 +3,7 @@
 
 mod old_backups;
 mod old_compose;
+mod watches;
 
 use crate::api::refused_events::application;
 use crate::background::Stop;
