@@ -29,6 +29,7 @@ fn no_invariant_breaks_in_a_short_campaign() {
     passes(&output);
     let summary = String::from_utf8_lossy(&output.stdout);
     assert!(summary.contains("16 seeds in"), "{summary}");
+    assert!(!summary.contains("inside a transaction: 0\n"), "{summary}");
 }
 
 #[test]
@@ -45,6 +46,14 @@ fn members_catch_up_after_connections_broke_inside_a_write() {
     passes(&output);
     let summary = String::from_utf8_lossy(&output.stdout);
     assert!(summary.contains("Tear"), "{summary}");
+}
+
+#[test]
+fn large_entries_are_committed_on_narrow_links_and_the_run_repeats() {
+    let output = simulate(&["--sort=narrow", "--twice", "--from=1", "--seeds=3"]);
+    passes(&output);
+    let summary = String::from_utf8_lossy(&output.stdout);
+    assert!(summary.contains("\"Narrow\": 3"), "{summary}");
 }
 
 #[test]
