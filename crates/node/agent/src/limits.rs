@@ -214,8 +214,9 @@ pub(crate) const PEER_PING: Duration = Duration::from_secs(20);
 /// Blobs and archives on their way to other nodes, each with a buffer of 1 MiB. More are refused.
 pub(crate) const IMAGE_UPLOADS_COUNT: usize = 64;
 
-/// One message of an image. It is small, so that a slow link does not look like a stall.
-pub(crate) const IMAGE_PART_BYTES: usize = 64 << 10;
+/// One message of an image. It is one HTTP/2 frame, so that ten transfers that share 1 Mbit/s do not
+/// look stalled.
+pub(crate) const IMAGE_PART_BYTES: usize = 16 << 10;
 
 /// How long a pull waits for a server that hangs.
 pub(crate) const IMAGE_CALL_TIMEOUT: Duration = Duration::from_secs(2);

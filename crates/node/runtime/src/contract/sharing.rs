@@ -17,6 +17,10 @@ pub const ANONYMOUS: &str = "anonymous";
 /// A peer that makes no progress for so long is left. Another source is usually at hand.
 pub const PEER_STALL: Duration = Duration::from_secs(2);
 
+/// The same for a transfer that another source would begin from nothing. TCP repeats a lost packet
+/// several times in it.
+const LONGEST_STALL: Duration = Duration::from_secs(10);
+
 /// Less than this is no progress, so a peer cannot hold a pull with a trickle.
 const PROGRESS_BYTES: usize = 16 << 10;
 
@@ -94,19 +98,19 @@ pub fn stalled() -> io::Error {
     io::Error::new(io::ErrorKind::TimedOut, "it makes no progress")
 }
 
-/// Ends with an error when the peer stalls. It has the time `first` to begin. The time that the
-/// reader spends on its own work does not count.
+/// Ends with an error when the peer stalls. It has the time `first` to begin, and as long for each later
+/// pause, up to ten seconds. The time that the reader spends on its own work does not count.
 pub fn until_stalled(parts: ImageArchive, first: Duration) -> ImageArchive {
     let parts = stream::try_unfold(
         (parts, first, 0_usize),
-        |(mut parts, left, bytes)| async move {
+        move |(mut parts, left, bytes)| async move {
             let began = Instant::now();
             let next = timeout(left, parts.try_next()).await;
             let Some(part) = next.map_err(|_| stalled())?? else {
                 return Ok::<_, io::Error>(None);
             };
             let state = match bytes + part.len() {
-                PROGRESS_BYTES.. => (parts, PEER_STALL, 0),
+                PROGRESS_BYTES.. => (parts, first.min(LONGEST_STALL), 0),
                 bytes => (parts, left.saturating_sub(began.elapsed()), bytes),
             };
             Ok(Some((part, state)))
@@ -121,12 +125,18 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_trickle_is_a_stall_and_a_slow_peer_is_not() {
-        for (bytes, arrives) in [(1, false), (PROGRESS_BYTES, true)] {
+        let long = 6 * LONGEST_STALL;
+        for (bytes, pause, first, arrives) in [
+            (1, PEER_STALL / 3, PEER_STALL, false),
+            (PROGRESS_BYTES, PEER_STALL / 3, PEER_STALL, true),
+            (PROGRESS_BYTES, 2 * PEER_STALL, long, true),
+            (PROGRESS_BYTES, 2 * LONGEST_STALL, long, false),
+        ] {
             let parts = stream::iter(0..10).then(move |_| async move {
-                tokio::time::sleep(PEER_STALL / 3).await;
+                tokio::time::sleep(pause).await;
                 Ok(bytes::Bytes::from(vec![0_u8; bytes]))
             });
-            let read = until_stalled(parts.boxed(), PEER_STALL).try_collect::<Vec<_>>();
+            let read = until_stalled(parts.boxed(), first).try_collect::<Vec<_>>();
             assert_eq!(read.await.is_ok(), arrives);
         }
     }
