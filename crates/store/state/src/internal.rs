@@ -6,3 +6,6 @@ pub mod level {
 pub mod marker {
     pub use crate::marker::*;
 }
+pub mod quota {
+    pub use crate::quota::*;
+}

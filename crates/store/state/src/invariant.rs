@@ -31,6 +31,7 @@ pub fn violations(view: &View) -> Vec<String> {
         ("node", rebuilt.placed == view.placed),
         ("label", rebuilt.labelled == view.labelled),
         ("count", rebuilt.counts == view.counts),
+        ("size", rebuilt.bytes == view.bytes),
     ] {
         if !same {
             found.push(format!("the {name} index does not match the objects"));

@@ -80,6 +80,10 @@ pub struct Note {
     /// Unless zero, entries before this time are dropped. Milliseconds since 1970.
     #[prost(int64, tag = "5")]
     pub expire_before: i64,
+    /// The entry keeps no objects, because a disk is full. From level 12.
+    #[doc(hidden)]
+    #[prost(bool, tag = "6")]
+    pub omits_bodies: bool,
 }
 
 /// What happened to an object.
@@ -118,6 +122,11 @@ impl Note {
     pub fn write(&self) -> Write {
         let json = self.encode_to_vec().into();
         Write::Put(NOTE.clone(), Encoded { json, splice: 0 })
+    }
+
+    /// Whether a write carries a note.
+    pub(crate) fn is_in(write: &Write) -> bool {
+        *write.key() == *NOTE
     }
 
     /// The note among the writes of a transaction. It is the last one.

@@ -48,6 +48,8 @@ pub mod membership;
 pub mod object;
 pub mod outcome;
 mod packing;
+#[doc(hidden)]
+mod quota;
 mod raw;
 pub mod records;
 pub mod replica;

@@ -102,3 +102,45 @@ pub(crate) const DELTA_SHARE: usize = 8;
 
 /// Pods that a batch packs beyond the number that it writes: a few milliseconds of work.
 pub(crate) const PACKED_AT_ONCE: usize = 1_024;
+
+/// What an object costs beside its JSON: its key, `Meta`, digest and nodes of trees. A million
+/// objects of 600 bytes took 1.5 GB.
+pub(crate) const OBJECT_BYTES: usize = 1 << 10;
+
+/// What a label, an owner or a finalizer costs beside its text: up to four allocations, and places
+/// in two trees.
+pub(crate) const INDEX_ENTRY_BYTES: usize = 192;
+
+/// A server's memory that does not depend on the objects: the feed (32 MiB), memtables and their
+/// flush (32), requests (21), the log's queue and cache (24), the block cache (8), and the rest for
+/// the program and for writes under way.
+pub(crate) const FIXED_MEMORY_BYTES: u64 = 192 << 20;
+
+/// The same of its disk: the log and the journal (128 MiB each), and the reserve (64).
+pub(crate) const FIXED_DISK_BYTES: u64 = 320 << 20;
+
+/// The default quota is this part of what is left. Headroom adds a half. Memory holds all objects
+/// twice while a snapshot replaces them. A disk also has their history and a compaction's copy.
+pub(crate) const QUOTA_SHARE: u64 = 4;
+
+/// A step of headroom is this part of the quota. There are four.
+pub(crate) const QUOTA_STEPS: u64 = 8;
+
+/// The smallest step: more than the largest object.
+pub(crate) const QUOTA_STEP_BYTES: u64 = 2 << 20;
+
+/// The use of the quota from which on servers warn.
+pub(crate) const QUOTA_WARNING_PERCENT: u64 = 80;
+
+/// The growth of a small change. Also a change that adds nothing can add a manager's fields.
+pub(crate) const SMALL_GROWTH_BYTES: u64 = 8 << 10;
+
+/// The growth of a node's report: the first status of a pod with dozens of containers.
+pub(crate) const REPORT_GROWTH_BYTES: u64 = 64 << 10;
+
+/// A capacity is recorded again when it has changed by this part. The size of a ZFS dataset changes
+/// all the time.
+pub(crate) const CAPACITY_DRIFT: u64 = 16;
+
+/// Resources or namespaces that a message about the quota names.
+pub(crate) const LARGEST_NAMED: usize = 3;

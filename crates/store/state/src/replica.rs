@@ -5,6 +5,7 @@ use crate::command::{Command, Transaction};
 use crate::digest::Digest;
 use crate::feed::{Watch, WatchEnd};
 use crate::outcome::Outcome;
+use crate::quota::Quota;
 use crate::view::View;
 use pontoon_types::{Revision, Term};
 use std::sync::Arc;
@@ -112,6 +113,12 @@ pub trait Replica: Send + Sync + 'static {
 
     /// The problem of this replica. `None` when there is none.
     fn trouble(&self) -> Option<Trouble> {
+        None
+    }
+
+    /// The quota that its proposals must pass.
+    #[doc(hidden)]
+    fn quota(&self) -> Option<&Quota> {
         None
     }
 }

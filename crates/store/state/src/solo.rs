@@ -9,6 +9,7 @@ use crate::feed::{Feed, Watch, WatchEnd};
 use crate::kv::MemKv;
 use crate::limits::TRANSACTION_BYTES;
 use crate::outcome::Outcome;
+use crate::quota::Quota;
 use crate::replica::{Leadership, MemberStatus, ProposeError, ReadError, Replica};
 use crate::view::View;
 use bytes::Bytes;
@@ -23,6 +24,7 @@ pub struct Solo {
     feed: Arc<Feed>,
     leadership: Mutex<Leadership>,
     changed: Event,
+    quota: Quota,
 }
 
 impl Solo {
@@ -42,6 +44,7 @@ impl Solo {
             feed,
             leadership: Mutex::new(leadership),
             changed: Event::new(),
+            quota: Quota::default(),
         })
     }
 
@@ -65,6 +68,11 @@ impl Replica for Solo {
                 limit: TRANSACTION_BYTES,
             });
         }
+        let admitted = match &command {
+            Command::Transact(it) => self.quota.admit(|| self.feed.view(), it).map(Some),
+            _ => Ok(None),
+        };
+        let _reservation = admitted.map_err(|full| ProposeError::Unavailable(full.to_string()))?;
         let command =
             Command::decode(bytes).map_err(|error| ProposeError::Unavailable(error.to_string()))?;
         let entry = Entry {
@@ -120,6 +128,10 @@ impl Replica for Solo {
             }
             listener.await;
         }
+    }
+
+    fn quota(&self) -> Option<&Quota> {
+        Some(&self.quota)
     }
 
     fn members(&self) -> Vec<MemberStatus> {

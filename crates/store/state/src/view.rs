@@ -13,6 +13,7 @@ use crate::index::{Index, Text};
 use crate::key::{Joined, Key, join};
 use crate::limits::REQUESTS;
 use crate::object::{DecodeError, Object};
+use crate::quota::cost;
 use crate::requests::{Done, Kept, RequestId, Requests};
 use crate::slot::{Form, Slot};
 use crate::summary::{Summaries, Summary};
@@ -35,12 +36,23 @@ pub struct View {
     pub(crate) placed: Index,
     pub(crate) labelled: Index,
     /// By resource, then by namespace. It has entries only where there are objects.
-    pub(crate) counts: OrdMap<Arc<str>, OrdMap<Arc<str>, usize>>,
+    pub(crate) counts: OrdMap<Arc<str>, OrdMap<Arc<str>, Count>>,
+    /// The cost of all objects.
+    pub(crate) bytes: u64,
+    /// The cost of the versions that it has dropped. Replicas differ in it.
+    pub(crate) replaced_bytes: u64,
     pub(crate) requests: Requests,
     pub(crate) derived: Derived,
     pub(crate) summaries: Summaries,
     /// The packed objects that were borrowed from any view of the replica, and are to be packed again.
     pub(crate) lent: Arc<Mutex<Vec<(Key, Revision)>>>,
+}
+
+/// The objects of one resource in one namespace.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Count {
+    objects: usize,
+    pub(crate) bytes: u64,
 }
 
 impl View {
@@ -204,8 +216,8 @@ impl View {
         self.counts
             .get(resource)
             .map_or(0, |counts| match namespace {
-                Some(namespace) => counts.get(namespace).copied().unwrap_or(0),
-                None => counts.values().sum(),
+                Some(namespace) => counts.get(namespace).map_or(0, |it| it.objects),
+                None => counts.values().map(|it| it.objects).sum(),
             })
     }
 
@@ -344,8 +356,7 @@ impl View {
         self.digest.plus(slot.digest);
         self.derived.touch(&object.key.resource);
         let Some((key, known)) = self.objects.get_key_value_mut(key.as_slice()) else {
-            let counts = self.counts.entry(object.key.resource.clone()).or_default();
-            *counts.entry(object.key.namespace.clone()).or_insert(0) += 1;
+            self.recount(&object.key, None, Some(object));
             let key = Text::from(key.as_slice());
             self.index(&key, None, Some(object));
             self.objects.insert(key, slot);
@@ -354,6 +365,7 @@ impl View {
         let (key, before) = (key.clone(), std::mem::replace(known, slot));
         self.digest.minus(before.digest);
         let before = before.object();
+        self.recount(&object.key, Some(&before), Some(object));
         self.index(&key, Some(&before), Some(object));
         Some(before)
     }
@@ -365,18 +377,31 @@ impl View {
         self.index(&encoded, Some(&object), None);
         self.digest.minus(slot.digest);
         self.derived.touch(&key.resource);
-        if let Some(counts) = self.counts.get_mut(&key.resource)
-            && let Some(left) = counts.get_mut(&key.namespace)
-        {
-            *left -= 1;
-            if *left == 0 {
-                counts.remove(&key.namespace);
-            }
-            if counts.is_empty() {
-                self.counts.remove(&key.resource);
-            }
-        }
+        self.recount(key, Some(&object), None);
         Some(object)
+    }
+
+    /// Brings the counters from one version of an object to the next.
+    fn recount(&mut self, key: &Key, before: Option<&Object>, after: Option<&Object>) {
+        let cost_of =
+            |object: Option<&Object>| object.map_or(0, |it| cost(it.json.len(), &it.meta));
+        let (old, new) = (cost_of(before), cost_of(after));
+        self.replaced_bytes += old;
+        if old == new {
+            return;
+        }
+        self.bytes = self.bytes + new - old;
+        let counts = self.counts.entry(key.resource.clone()).or_default();
+        let count = counts.entry(key.namespace.clone()).or_default();
+        count.objects =
+            count.objects + usize::from(after.is_some()) - usize::from(before.is_some());
+        count.bytes = count.bytes + new - old;
+        if count.objects == 0 {
+            counts.remove(&key.namespace);
+        }
+        if counts.is_empty() {
+            self.counts.remove(&key.resource);
+        }
     }
 
     /// Brings the indexes from one version of an object to the next. Most writes change none.
@@ -437,5 +462,6 @@ mod tests {
         assert_eq!(["a", "b"].map(|it| view.resources_in(it).len()), [0, 1]);
         view.remove(&keys[1]);
         assert!(view.counts.is_empty());
+        assert_eq!(view.bytes, 0);
     }
 }

@@ -89,7 +89,12 @@ pub(super) fn remove_remains<K: Kv>(kv: &K) -> Result<(), KvError> {
             let object_key = Step::decode(&step).key;
             let this = load::version_key(object_key, load::history_revision(&position)?);
             let oldest = load::version_key(object_key, Revision(0));
-            for (version, json) in kv.scan(Family::Versions, &this, Some(&oldest), usize::MAX)? {
+            // One at a time: an object can have thousands of large versions.
+            let mut from = this.clone();
+            while let Some((version, json)) =
+                kv.scan(Family::Versions, &from, Some(&oldest), 1)?.pop()
+            {
+                from = [&version[..], &[0]].concat();
                 if version != this || json.is_empty() {
                     batch.delete(Family::Versions, version.to_vec());
                 }

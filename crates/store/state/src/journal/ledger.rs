@@ -69,7 +69,11 @@ impl Ledger {
         let mut writing = Writing {
             batch,
             segment,
-            room: JOURNAL_ENTRY_BYTES,
+            room: if note.omits_bodies {
+                0
+            } else {
+                JOURNAL_ENTRY_BYTES
+            },
             // Read for each entry: sizes decide what is dropped, and replicas have different batches.
             is_short: level::is_reached(view, level::SHORT_JOURNAL),
         };
