@@ -31,6 +31,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use pontoon_identity::Member;
 use pontoon_state::apply::History;
+use pontoon_state::internal::quota::Quota;
 use pontoon_state::level::{self, TooOld};
 use pontoon_state::replica::{MemberStatus, Trouble};
 use pontoon_state::seeded::{self, Bug};
@@ -108,6 +109,7 @@ pub struct Consensus {
     pub(crate) election_timer: AtomicBool,
     pub(crate) silent: Silent,
     pub(crate) intake: Intake,
+    pub(crate) quota: Quota,
     pub(crate) store: Arc<dyn StateDisk>,
     /// Owned by Raft's tasks.
     pub(crate) log: Weak<dyn RaftLog>,
@@ -182,7 +184,7 @@ impl Consensus {
         let held = Arc::downgrade(&log);
         let waiters = Waiters::new(config.node, config.world.entropy().u64());
         let keys = OwnKeys::new(config.vault.clone());
-        let machine = StateMachine::open(store.clone(), waiters.clone(), keys.clone())?;
+        let mut machine = StateMachine::open(store.clone(), waiters.clone(), keys.clone())?;
         fit(&*log, *machine.progress().borrow())?;
         let (feed, progress, term) = (machine.feed(), machine.progress(), machine.term());
         level::check(&feed.view(), level::LEVEL)?;
@@ -197,7 +199,9 @@ impl Consensus {
             .raft()
             .validate()
             .map_err(|error| OpenError::Config(error.to_string()))?;
-        let log = LogStore::new(log);
+        let mut log = LogStore::new(log);
+        let replayed = log.replay(&mut machine).await;
+        replayed.map_err(|error| OpenError::Raft(error.to_string()))?;
         let network = Network {
             peers: peers.clone(),
             keys: keys.clone(),
@@ -239,6 +243,7 @@ impl Consensus {
             election_timer: AtomicBool::new(true),
             silent: Silent::default(),
             intake: Intake::default(),
+            quota: Quota::default(),
             store,
             log: held,
             fatal,
@@ -534,6 +539,10 @@ impl Replica for Consensus {
 
     fn trouble(&self) -> Option<Trouble> {
         self.agreement.trouble()
+    }
+
+    fn quota(&self) -> Option<&Quota> {
+        Some(&self.quota)
     }
 }
 

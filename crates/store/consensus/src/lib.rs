@@ -31,6 +31,7 @@ mod config;
 mod consensus;
 pub mod disk;
 mod durable;
+mod expiry;
 mod fit;
 mod forward;
 mod health;

@@ -261,3 +261,29 @@ pub const LEADERLESS: Duration = Duration::from_secs(3);
 /// How long a member without a majority waits for the silent voters before it refuses a request: a
 /// first try to connect, and an answer.
 pub const LAST_PROBE: Duration = Duration::from_millis(500);
+
+/// Bytes of objects after which a batch is applied. It is in memory about five times: as entries, as
+/// objects, sealed, in the engine's batch, and in the memtable.
+pub(crate) const APPLY_BYTES: usize = 4 << 20;
+
+/// How often a proposal takes its size on disk: in the log, as a version, and in the journal.
+pub(crate) const WRITE_COPIES: u64 = 3;
+
+/// A deletion leaves this many times its size above the floor. So many like it can be in memtables.
+pub(crate) const DELETION_MARGIN_FACTOR: u64 = 256;
+
+/// The bounds of that margin. Compactions need the space below it, and no flush is larger.
+pub(crate) const DELETION_MARGIN_BYTES: (u64, u64) = (1 << 20, 16 << 20);
+
+/// [`crate::Tuning::log_bytes`] with less than [`ROOMY_BYTES`] free: one segment.
+pub(crate) const SHORT_LOG_BYTES: u64 = 8 << 20;
+
+/// How often the history is compared with the free space. What is younger never expires.
+pub(crate) const HISTORY_LOOK: Duration = Duration::from_secs(2);
+
+/// History expires early when it is this part of the free space. The rest is for the compaction of
+/// the files, which writes all current objects once more.
+pub(crate) const HISTORY_SHARE: u64 = 4;
+
+/// The steps in which the history's size is known.
+pub(crate) const HISTORY_STEP_BYTES: u64 = 1 << 20;

@@ -3,10 +3,13 @@
 use crate::disk::RaftLog;
 use crate::durable;
 use crate::limits::APPEND_BYTES;
-use crate::state_machine::blocking;
+use crate::state_machine::{StateMachine, blocking};
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
+use futures::{Stream, stream};
 use openraft::OptionalSend;
-use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
+use openraft::storage::{
+    EntryResponder, IOFlushed, LogState, RaftLogReader, RaftLogStorage, RaftStateMachine as _,
+};
 use pontoon_state::seeded::{self, Bug};
 use pontoon_storage::Record;
 use std::fmt::Debug;
@@ -52,6 +55,71 @@ impl LogStore {
     pub(crate) fn purge_point(&self) -> PurgePoint {
         self.purged.clone()
     }
+
+    /// Applies the committed entries that the state lacks at a start. openraft would read 64 at once,
+    /// whatever their size.
+    pub(crate) async fn replay(&mut self, machine: &mut StateMachine) -> Result<(), io::Error> {
+        let (applied, _) = machine.applied_state().await?;
+        let start = applied.map_or(0, |id| id.index + 1);
+        let committed = self.read_committed().await?;
+        let Some(last) = committed.filter(|_| committed > applied && start >= self.purged.next())
+        else {
+            return Ok(());
+        };
+        let entries = Pages::new(self.log.clone(), start..last.index + 1);
+        let unanswered = entries.map(without_responder);
+        machine.apply(stream::iter(unanswered)).await
+    }
+}
+
+fn without_responder(entry: io::Result<LogEntry>) -> io::Result<EntryResponder<TypeConfig>> {
+    entry.map(|entry| (entry, None))
+}
+
+/// The entries of a range, of which about [`APPEND_BYTES`] are in memory at once.
+struct Pages {
+    log: Arc<dyn RaftLog>,
+    left: Range<u64>,
+    page: std::vec::IntoIter<Record>,
+    has_begun: bool,
+}
+
+impl Pages {
+    fn new(log: Arc<dyn RaftLog>, left: Range<u64>) -> Self {
+        Self {
+            log,
+            left,
+            page: Vec::new().into_iter(),
+            has_begun: false,
+        }
+    }
+
+    fn read_next(&mut self) -> io::Result<Option<LogEntry>> {
+        if self.page.as_slice().is_empty() && !self.left.is_empty() {
+            self.page = self.log.read(self.left.clone(), APPEND_BYTES)?.into_iter();
+        }
+        let Some(record) = self.page.next() else {
+            return Ok(None);
+        };
+        if std::mem::replace(&mut self.has_begun, true) && record.position.index != self.left.start
+        {
+            return Err(io::Error::other("the log was purged while it was read"));
+        }
+        self.left.start = record.position.index + 1;
+        Ok(Some(durable::decode_entry(record)?))
+    }
+}
+
+impl Iterator for Pages {
+    type Item = io::Result<LogEntry>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let next = self.read_next();
+        if next.is_err() {
+            (self.left, self.page) = (0..0, Vec::new().into_iter());
+        }
+        next.transpose()
+    }
 }
 
 fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
@@ -81,6 +149,17 @@ impl RaftLogReader<TypeConfig> for LogStore {
         range: RB,
     ) -> Result<Vec<LogEntry>, io::Error> {
         entries(self.log.read(bounds(&range), usize::MAX)?)
+    }
+
+    // What is applied: after a stall or a join, that can be the whole log.
+    async fn entries_stream<RB>(
+        &mut self,
+        range: RB,
+    ) -> impl Stream<Item = Result<LogEntry, io::Error>> + OptionalSend
+    where
+        RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
+    {
+        stream::iter(Pages::new(self.log.clone(), bounds(&range)))
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {

@@ -16,6 +16,7 @@ use crate::peers::Lane;
 use crate::types::Proposal;
 use crate::waiters::Waiter;
 use bytes::Bytes;
+use pontoon_state::internal::quota::omit_journal_bodies;
 use pontoon_state::limits::TRANSACTION_BYTES;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Command, Outcome, ProposeError};
@@ -40,7 +41,21 @@ enum Attempt {
 }
 
 impl Consensus {
-    pub(crate) async fn propose_command(&self, command: Command) -> Result<Outcome, ProposeError> {
+    pub(crate) async fn propose_command(
+        &self,
+        mut command: Command,
+    ) -> Result<Outcome, ProposeError> {
+        let mut _reservation = None;
+        if let Command::Transact(transaction) = &mut command {
+            let admitted = self.quota.admit(|| self.feed.view(), transaction);
+            _reservation = Some(admitted.map_err(|full| {
+                ::metrics::counter!(metrics::PROPOSALS, "result" => "unavailable").increment(1);
+                ProposeError::Unavailable(full.to_string())
+            })?);
+            if self.space.is_short() {
+                omit_journal_bodies(&self.feed.view(), transaction);
+            }
+        }
         let bytes = command.encode_for(&self.feed.view());
         let span = match &command {
             // A timer proposes it, also in an idle cluster.
@@ -89,7 +104,6 @@ impl Consensus {
                 limit: TRANSACTION_BYTES,
             });
         }
-        let frees_space = matches!(decoded, Some(Command::Compact(_)));
         let decoded = decoded.map(|decoded| (command.clone(), decoded));
         let Some(mut waiter) = self.waiters.register(decoded) else {
             return Err(ProposeError::Unavailable(
@@ -108,9 +122,7 @@ impl Consensus {
             if let Some(lost) = self.still_no_majority().await {
                 return Err(ProposeError::Unavailable(lost.to_string()));
             }
-            let mut attempt = self
-                .attempt(&proposal, frees_space, &mut waiter, deadline)
-                .await;
+            let mut attempt = self.attempt(&proposal, &mut waiter, deadline).await;
             if let Attempt::Unknown(reason, term) = attempt {
                 attempt = self.find_in_log(&mut waiter, reason, term, deadline).await;
             }
@@ -140,7 +152,6 @@ impl Consensus {
     async fn attempt(
         &self,
         proposal: &Proposal,
-        frees_space: bool,
         waiter: &mut Waiter,
         deadline: Instant,
     ) -> Attempt {
@@ -156,13 +167,7 @@ impl Consensus {
             }
             return self.forward(leader, term, proposal, waiter, deadline).await;
         }
-        // History expires within the reserve, or a disk that it has filled would stay full.
-        let room = if frees_space {
-            self.space.check_follower(leader, 0)
-        } else {
-            self.space.check(leader)
-        };
-        if let Err(full) = room {
+        if let Err(full) = self.space.admit(leader, &self.feed, &proposal.command) {
             return if self.space.is_stuck() {
                 Attempt::DiskFull(full.lasting())
             } else {

@@ -1,7 +1,10 @@
 //! Gives the space of expired history back to the disk, also while nobody writes.
 
 use crate::consensus::Consensus;
-use crate::limits::{FLOOR_BYTES, RECLAIM_PERIOD, RECLAIM_PERIOD_TIGHT, TIGHT_BYTES};
+use crate::expiry::Expiry;
+use crate::limits::{
+    FLOOR_BYTES, HISTORY_LOOK, RECLAIM_PERIOD, RECLAIM_PERIOD_TIGHT, ROOMY_BYTES, TIGHT_BYTES,
+};
 use crate::state_machine::offload;
 use std::sync::Weak;
 use tokio::sync::watch;
@@ -10,13 +13,21 @@ use tokio::time::Instant;
 /// Looks after the size of the state's files. Ends with the replica.
 pub(crate) async fn keep(consensus: Weak<Consensus>, failed: watch::Sender<Option<String>>) {
     let mut last = Instant::now();
+    let (mut expiry, mut reclaimed_up_to) = (Expiry::default(), None);
     loop {
-        tokio::time::sleep(RECLAIM_PERIOD_TIGHT).await;
+        tokio::time::sleep(HISTORY_LOOK).await;
         let Some(replica) = consensus.upgrade() else {
             return;
         };
+        let has_expired = expiry.run(&replica).await;
         let available = replica.space.measure();
-        if available >= TIGHT_BYTES && last.elapsed() < RECLAIM_PERIOD {
+        let compacted = Some(replica.feed.view().compacted());
+        let is_urgent = has_expired || (available < ROOMY_BYTES && compacted != reclaimed_up_to);
+        let period = match available < TIGHT_BYTES {
+            true => RECLAIM_PERIOD_TIGHT,
+            false => RECLAIM_PERIOD,
+        };
+        if !is_urgent && last.elapsed() < period {
             continue;
         }
         // Compactions and snapshots begin with a flush. One that fails ends the process.
@@ -36,6 +47,6 @@ pub(crate) async fn keep(consensus: Weak<Consensus>, failed: watch::Sender<Optio
                 return;
             }
         }
-        last = Instant::now();
+        (last, reclaimed_up_to) = (Instant::now(), compacted);
     }
 }

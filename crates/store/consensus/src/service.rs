@@ -217,18 +217,7 @@ impl Service {
     /// What only a leader does.
     async fn led(&self, request: ForwardRequest) -> Answer {
         match request {
-            ForwardRequest::Propose(request) => {
-                if let Some(space) = self.space.upgrade()
-                    && let Err(full) = space.check(self.peers.me.id)
-                {
-                    return if space.is_stuck() {
-                        Answer::DiskFull(full.lasting())
-                    } else {
-                        Answer::Refused(full.to_string())
-                    };
-                }
-                self.lead(request).await
-            }
+            ForwardRequest::Propose(request) => self.lead(request).await,
             ForwardRequest::ReadIndex(_) => match read::index(&self.raft).await {
                 Ok(index) => Answer::ReadIndex(index),
                 Err(detail) => Answer::Refused(detail),
@@ -250,6 +239,15 @@ impl Service {
             if let Err(unknown) = Command::decode(proposal.command.clone()) {
                 return Answer::Refused(unknown.to_string());
             }
+            if let Some(space) = self.space.upgrade()
+                && let Err(full) = space.admit(self.peers.me.id, &self.feed, &proposal.command)
+            {
+                return if space.is_stuck() {
+                    Answer::DiskFull(full.lasting())
+                } else {
+                    Answer::Refused(full.to_string())
+                };
+            }
             match self.batcher.lead(proposal, term).await {
                 Ok(at) => Answer::Committed(at),
                 Err(LeadError::NotDone(detail)) => Answer::Refused(detail),
@@ -260,6 +258,8 @@ impl Service {
         match answers.len() {
             0 => Answer::Refused("nothing is proposed".into()),
             1 => answers.remove(0),
+            // Members of 0.2.0 understand this refusal only as the answer to all.
+            _ if answers.iter().all(|it| matches!(it, Answer::DiskFull(_))) => answers.remove(0),
             _ => {
                 let some = |answer| Forwarded {
                     answer: Some(answer),

@@ -1,9 +1,16 @@
 //! A disk that is almost full takes no more proposals, before a write fails: a failed write would end the process. A follower's
 //! takes entries for longer, and then takes none. When space returns, so do both. Reads go on all the while.
+//! Deletions and compactions may use the reserve, or a disk that the store has filled would stay full.
 
 use crate::disk::Room;
-use crate::limits::{DISK_FULL_KEPT, FLOOR_BYTES, RESERVED_BYTES, SPACE_CHECK};
+use crate::limits::{
+    DELETION_MARGIN_BYTES, DELETION_MARGIN_FACTOR, DISK_FULL_KEPT, FLOOR_BYTES, RESERVED_BYTES,
+    ROOMY_BYTES, SPACE_CHECK, WRITE_COPIES,
+};
+use bytes::Bytes;
 use parking_lot::Mutex;
+use pontoon_state::internal::quota::is_deletion;
+use pontoon_state::{Command, Feed};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -74,7 +81,33 @@ impl Space {
         available
     }
 
-    /// Whether a proposal may be taken.
+    /// Whether the store should give up what it can spare: old entries, and copies in the journal.
+    pub(crate) fn is_short(&self) -> bool {
+        self.available() < ROOMY_BYTES
+    }
+
+    /// Whether a leader may take this command. It then counts until the next measurement, so that a
+    /// burst does not use up the reserve.
+    pub(crate) fn admit(&self, node: u64, feed: &Feed, command: &Bytes) -> Result<(), AlmostFull> {
+        let bytes = command.len() as u64;
+        if let Err(full) = self.check(node) {
+            let margin = match Command::decode(command.clone()) {
+                Ok(Command::Compact(_)) => 0,
+                Ok(Command::Transact(it)) if is_deletion(&feed.view(), &it) => {
+                    let (least, most) = DELETION_MARGIN_BYTES;
+                    (bytes * DELETION_MARGIN_FACTOR).clamp(least, most)
+                }
+                _ => return Err(full),
+            };
+            self.check_follower(node, margin)?;
+        }
+        if let Some((_, available)) = self.seen.lock().as_mut() {
+            *available = available.saturating_sub(WRITE_COPIES * bytes);
+        }
+        Ok(())
+    }
+
+    /// Whether any proposal may be taken.
     pub(crate) fn check(&self, node: u64) -> Result<(), AlmostFull> {
         self.keep(node, self.reserved)
     }

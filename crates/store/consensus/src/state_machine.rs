@@ -7,7 +7,7 @@ use crate::agreement::Agreement;
 use crate::disk::{SnapshotData, State, StateDisk, Taken};
 use crate::durable;
 use crate::keys::OwnKeys;
-use crate::limits::APPLY_ENTRIES;
+use crate::limits::{APPLY_BYTES, APPLY_ENTRIES};
 use crate::metrics;
 use crate::outgoing::Outgoing;
 use crate::types::{LogEntry, LogId, Membership, Origin, StoredMembership, TypeConfig};
@@ -16,7 +16,7 @@ use futures::{Stream, StreamExt as _};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use pontoon_state::seeded::{self, Bug};
-use pontoon_state::{Command, Entry, Feed, KvError, Machine, View, level};
+use pontoon_state::{Command, Entry, Feed, KvError, Machine, View, Write, level};
 use pontoon_storage::StorageError;
 use pontoon_telemetry::trace;
 use pontoon_types::Term;
@@ -60,6 +60,7 @@ pub struct StateMachine {
 #[derive(Default)]
 struct Batch {
     entries: Vec<Entry>,
+    bytes: usize,
     answers: Vec<(Option<Origin>, Option<ApplyResponder<TypeConfig>>)>,
 }
 
@@ -92,6 +93,21 @@ impl Decoded {
             }
         }
         Ok(decoded)
+    }
+
+    /// Bytes of the objects that it writes, or may copy into the journal. A pod is not unpacked for it.
+    fn bytes(&self, feed: &Feed) -> usize {
+        let Some(Command::Transact(transaction)) = &self.command else {
+            return 0;
+        };
+        let sizes = transaction.writes.iter().map(|write| match write {
+            Write::Put(_, object) => object.json.len(),
+            Write::Delete(key) if &*key.resource != "pods" => {
+                feed.view().get(key).map_or(0, |it| it.json.len())
+            }
+            Write::Delete(_) | Write::Add(..) => 0,
+        });
+        sizes.sum()
     }
 
     /// Compaction reads the store, and so must find in it what came before, with the mark of how
@@ -196,6 +212,7 @@ impl StateMachine {
         decoded: Decoded,
         responder: Option<ApplyResponder<TypeConfig>>,
     ) {
+        batch.bytes += decoded.bytes(&self.feed);
         if let Some(membership) = decoded.membership {
             self.membership = StoredMembership::new(Some(decoded.id), membership);
         }
@@ -339,7 +356,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 self.apply_batch(std::mem::take(&mut batch))?;
             }
             self.add(&mut batch, decoded, responder);
-            if alone {
+            if alone || batch.bytes >= APPLY_BYTES {
                 self.apply_batch(std::mem::take(&mut batch))?;
             }
         }

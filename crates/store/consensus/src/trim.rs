@@ -3,12 +3,12 @@
 //!
 //! A snapshot is made when the log has grown by [`Tuning::log_bytes`] since the last one, and what
 //! makes the log larger than twice that is purged. At least [`Tuning::log_bytes`] stay for
-//! followers that lag.
+//! followers that lag. A disk that is short of space keeps less.
 //!
 //! [`Tuning::log_bytes`]: crate::Tuning::log_bytes
 
 use crate::consensus::Consensus;
-use crate::limits::{HELD_LOGS, TRIM_PERIOD};
+use crate::limits::{HELD_LOGS, SHORT_LOG_BYTES, TRIM_PERIOD};
 use crate::outgoing::Outgoing;
 use openraft::async_runtime::WatchReceiver as _;
 use std::sync::Weak;
@@ -56,10 +56,14 @@ pub(crate) async fn keep(consensus: Weak<Consensus>, bytes: u64, outgoing: Outgo
         let metrics = replica.raft.metrics().borrow_watched().clone();
         let snapshot = metrics.snapshot.map_or(0, |id| id.index);
         let purged = log.purged().map_or(0, |purged| purged.index);
-        let due = due(purged, snapshot, bytes, |index| log.bytes_behind(index));
+        let kept = match replica.space.is_short() {
+            true => bytes.min(SHORT_LOG_BYTES),
+            false => bytes,
+        };
+        let due = due(purged, snapshot, kept, |index| log.bytes_behind(index));
         outgoing.note_log(log.bytes_behind(purged) > bytes.saturating_mul(HELD_LOGS));
         // Either fails only when Raft has ended, which others notice.
-        if due.snapshot {
+        if due.snapshot && replica.space.check_follower(replica.node(), 0).is_ok() {
             let _ = replica.raft.trigger().snapshot().await;
         }
         if let Some(upto) = due.purge {

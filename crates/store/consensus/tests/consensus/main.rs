@@ -16,4 +16,5 @@ mod reclaim;
 mod records;
 mod rollback;
 mod single;
+mod space;
 mod survivor;
