@@ -4,6 +4,7 @@ use crate::ResourceName;
 use crate::limits::ERRORS_NAMED;
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
+use pontoon_state::internal::quota::Exceeded;
 use pontoon_state::{DecodeError, ProposeError, ReadError};
 use std::time::Duration;
 
@@ -232,6 +233,14 @@ impl From<DecodeError> for VerbError {
     fn from(error: DecodeError) -> Self {
         tracing::error!(%error, "a stored object cannot be read");
         Self::Internal(error.to_string())
+    }
+}
+
+/// 507 has no `Retry-After`, so no client library repeats the request.
+#[doc(hidden)]
+impl From<Exceeded> for VerbError {
+    fn from(error: Exceeded) -> Self {
+        Self::with_code(507, "InsufficientStorage", error.to_string())
     }
 }
 

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use pontoon_api::Revision;
+use pontoon_state::internal::quota;
 use pontoon_state::{Key, Refusal, Replica, Transaction, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -185,6 +186,11 @@ impl Writer {
                 Err(error) if is_local && depends_on_view(&error) => continue,
                 drafted => drafted?,
             };
+            match quota::check(&*self.replica, &transaction) {
+                // This server may not have seen a deletion yet.
+                Err(_) if is_local => continue,
+                admitted => admitted?,
+            }
             // An earlier copy of the request may be why nothing is left to do. The store says so.
             let is_repeated = request.tag.is_some_and(|tag| view.done(&tag.id).is_some());
             if request.dry_run || (transaction.writes.is_empty() && !is_repeated) {

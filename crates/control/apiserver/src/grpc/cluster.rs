@@ -7,10 +7,12 @@ use crate::rest::KUBERNETES;
 use jiff::Timestamp;
 use pontoon_administration::{Issued, MemberView, RegistrarError, Revoke, Wanted};
 use pontoon_identity::{Authorities, CertificateSummary, Role, Target};
+use pontoon_state::internal::quota::used_bytes;
 use pontoon_state::keys::MemberKeys;
 use pontoon_state::records::{Revocation, Token};
 use pontoon_wire::internal::pontoon::v1 as wire;
 use pontoon_wire::internal::pontoon::v1::cluster_server::Cluster;
+use pontoon_wire::internal::{STORE_QUOTA_METADATA, STORE_USED_METADATA};
 use std::time::Duration;
 use tonic::{Request, Response};
 
@@ -113,7 +115,7 @@ impl Cluster for Front {
         let leadership = replica.leadership();
         // Raft names the last leader until there is another.
         let is_alone = self.server.is_alone();
-        Ok(Response::new(wire::StatusResponse {
+        let mut response = Response::new(wire::StatusResponse {
             cluster_id: self.server.cluster_id.clone(),
             version: self.server.version.clone(),
             kubernetes_version: KUBERNETES.to_owned(),
@@ -123,7 +125,14 @@ impl Cluster for Front {
             applied_index: replica.applied_index(),
             members: members.into_iter().map(member).collect(),
             answered_by: registrar.membership.me(),
-        }))
+        });
+        let view = replica.view();
+        if let Some(limit) = replica.quota().and_then(|it| it.limit(&view)) {
+            let metadata = response.metadata_mut();
+            metadata.insert(STORE_USED_METADATA, used_bytes(&view).into());
+            metadata.insert(STORE_QUOTA_METADATA, limit.capacity.bytes.into());
+        }
+        Ok(response)
     }
 
     async fn create_token(

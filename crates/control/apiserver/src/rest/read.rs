@@ -123,12 +123,7 @@ fn list(kind: KindRef, listed: Listing, form: Form, maker: &Maker) -> Result<Ans
 /// A list as JSON, put together in chunks as the client takes them: never whole in memory a second
 /// time.
 fn streamed(kind: &KindRef, metadata: &Value, items: Items) -> Body {
-    let head = format!(
-        "{{\"kind\":\"{}\",\"apiVersion\":\"{}\",\"metadata\":{metadata},\"items\":[",
-        kind.list_kind(),
-        kind.descriptor().api_version()
-    );
-    let own_type = type_of(kind);
+    let (head, own_type) = (head_of(kind, metadata), type_of(kind));
     let mut chunks = Chunks::new(head, items, move |chunk, object| {
         push_item(chunk, &object.json, &own_type);
         Ok::<_, Infallible>(())
@@ -139,6 +134,39 @@ fn streamed(kind: &KindRef, metadata: &Value, items: Items) -> Body {
         return Body::from(whole);
     }
     Body::from_stream(futures::stream::iter(chunks))
+}
+
+/// As [`streamed`], for objects that are no longer in a view. Each is freed when it is sent.
+pub(super) fn streamed_json(kind: &KindRef, metadata: &Value, items: Vec<Bytes>) -> Body {
+    let (mut head, own_type) = (Some(head_of(kind, metadata)), type_of(kind));
+    let mut items = Some(items.into_iter());
+    let chunks = std::iter::from_fn(move || {
+        let left = items.as_mut()?;
+        let mut is_first = head.is_some();
+        let mut chunk = head.take().unwrap_or_default().into_bytes();
+        while chunk.len() < LIST_CHUNK_BYTES {
+            let Some(json) = left.next() else {
+                chunk.extend_from_slice(b"]}");
+                items = None;
+                break;
+            };
+            if !std::mem::take(&mut is_first) {
+                chunk.push(b',');
+            }
+            push_item(&mut chunk, &json, &own_type);
+        }
+        Some(Ok::<_, Infallible>(Bytes::from(chunk)))
+    });
+    Body::from_stream(futures::stream::iter(chunks))
+}
+
+/// A list up to its first item.
+fn head_of(kind: &KindRef, metadata: &Value) -> String {
+    format!(
+        "{{\"kind\":\"{}\",\"apiVersion\":\"{}\",\"metadata\":{metadata},\"items\":[",
+        kind.list_kind(),
+        kind.descriptor().api_version()
+    )
 }
 
 /// As [`streamed`], for a Table or a list of metadata. An error aborts the body.

@@ -1,12 +1,13 @@
 //! POST, PUT, PATCH and DELETE.
 
-use super::answer::Answer;
-use super::negotiate::{self, Form};
+use super::answer::{Answer, JSON};
+use super::negotiate::{self, Encoding, Form};
 use super::query::Query;
-use super::read::{as_item, written};
+use super::read::{as_item, streamed_json, written};
 use super::table::Maker;
 use super::{Asked, body, exec, forward, options, reviews};
 use crate::error::{VerbError, bad_request};
+use crate::limits::LIST_CHUNK_BYTES;
 use crate::request::{DeleteOptions, FieldValidation, PatchBody, Target, Verb, Written};
 use crate::respond;
 use crate::server::ApiServer;
@@ -223,7 +224,7 @@ impl Work<'_> {
         let deleted = verbs
             .delete_collection(&self.asked.caller, &self.target, &selected, &options)
             .await?;
-        self.collection(&deleted)
+        self.collection(deleted)
     }
 
     async fn delete_options(&mut self) -> Result<DeleteOptions, VerbError> {
@@ -278,17 +279,28 @@ impl Work<'_> {
         written(deleted.json, self.form, &self.maker)
     }
 
-    fn collection(&self, deleted: &[Deleted]) -> Result<Answer, VerbError> {
+    fn collection(&self, deleted: Vec<Deleted>) -> Result<Answer, VerbError> {
+        let revision = self.server.verbs.replica.view().revision();
+        let metadata = json!({"resourceVersion": revision.to_string()});
+        // As values, a large collection would be in memory three times and more. Clients that ask
+        // for protobuf also read JSON.
+        let bytes: usize = deleted.iter().map(|it| it.json.len()).sum();
+        if bytes > LIST_CHUNK_BYTES && self.form.encoding != Encoding::Yaml {
+            let items = deleted.into_iter().map(|it| it.json).collect();
+            return Ok(Answer::new(
+                JSON,
+                streamed_json(&self.target.kind, &metadata, items),
+            ));
+        }
         let descriptor = self.target.descriptor();
         let items: Vec<Value> = deleted
             .iter()
             .filter_map(|deleted| serde_json::from_slice(&deleted.json).ok())
             .map(|object| as_item(&self.target.kind, object))
             .collect();
-        let revision = self.server.verbs.replica.view().revision();
         let list = json!({
             "kind": self.target.kind.list_kind(), "apiVersion": descriptor.api_version(),
-            "metadata": {"resourceVersion": revision.to_string()}, "items": items,
+            "metadata": metadata, "items": items,
         });
         Answer::value(&list, self.form.encoding)
     }

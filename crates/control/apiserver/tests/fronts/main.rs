@@ -25,6 +25,7 @@ mod servers;
 mod sharing;
 mod signals;
 mod spdy;
+mod store_quota;
 mod streams;
 mod suite;
 mod tls;

@@ -34,7 +34,7 @@ pub fn grpc_code(error: &VerbError) -> tonic::Code {
             401 | 403 => Code::PermissionDenied,
             404 => Code::NotFound,
             409 => Code::Aborted,
-            413 | 429 => Code::ResourceExhausted,
+            413 | 429 | 507 => Code::ResourceExhausted,
             500.. => Code::Internal,
             _ => Code::InvalidArgument,
         },

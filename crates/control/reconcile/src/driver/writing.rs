@@ -10,6 +10,7 @@ use futures::FutureExt as _;
 use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::{Context, EventNote, Plan, Requeue};
 use pontoon_objects::{Stop, VerbError};
+use pontoon_state::internal::quota;
 use pontoon_state::{Outcome, ProposeError, Transaction, View};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -133,6 +134,11 @@ impl Leading<'_> {
             mut events,
             is_final,
         } = pending;
+        // As a refusal of admission, a full store shows in the status of the controller's object.
+        let built = built.and_then(|built| {
+            quota::check(&*self.owner.replica, &built.0)?;
+            Ok(built)
+        });
         match built {
             Ok((mut transaction, keys)) => {
                 for note in &mut events {

@@ -85,6 +85,7 @@ impl Verbs {
                 return Ok((plan.answer, Some(forecast)));
             }
             drop(view);
+            pontoon_state::internal::quota::check(&*self.replica, &plan.transaction)?;
             match self.replica.propose(plan.transaction).await?.committed() {
                 Ok((revision, _)) => {
                     plan.answer.revision = revision.0;
