@@ -10,7 +10,7 @@ pub(crate) mod settings;
 pub(crate) mod table;
 mod values;
 
-use crate::limits::{HISTORY_SECONDS, SNAPSHOT_ENTRIES};
+use crate::limits::{HISTORY_SECONDS, LEAST_STORE_QUOTA_BYTES, SNAPSHOT_ENTRIES};
 use address::host_and_port;
 use clap::ArgMatches;
 use ipnet::Ipv4Net;
@@ -81,6 +81,8 @@ pub struct Config {
     pub snapshot_entries: u64,
     /// How long old revisions are kept.
     pub history: Duration,
+    /// This server's capacity in bytes, in place of the default. Zero for no limit.
+    pub(crate) store_quota: Option<u64>,
     /// How long the leader waits for silent nodes.
     pub node_timing: pontoon_controllers::node_health::Timing,
     /// What the keyring is wrapped with.
@@ -156,6 +158,7 @@ impl Config {
             token: given("token"),
             snapshot_entries: values.number("snapshot-entries", SNAPSHOT_ENTRIES)?,
             history: values.duration("history-seconds", HISTORY_SECONDS, "")?,
+            store_quota: values.parsed("store-quota", store_quota)?,
             node_timing: node_timing::read(&values)?,
             wrapping: wrapping(&values)?,
             access: access::Access::read(&values)?,
@@ -286,6 +289,13 @@ pub(crate) fn size(text: &str) -> Result<u64, &'static str> {
     amount
         .and_then(|amount| u64::try_from(amount.units()).ok())
         .ok_or("write a size such as 512Mi or 2Gi, or 0")
+}
+
+fn store_quota(text: &str) -> Result<u64, &'static str> {
+    match size(text)? {
+        1..LEAST_STORE_QUOTA_BYTES => Err("write at least 1Mi, or 0 for no limit"),
+        bytes => Ok(bytes),
+    }
 }
 
 /// The address with the next port; any free one where that is asked for.

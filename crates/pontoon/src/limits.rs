@@ -127,6 +127,12 @@ pub(crate) const WATCHER_PATIENCE: Duration = Duration::from_secs(30);
 /// museum.
 pub(crate) const HISTORY_SECONDS: std::ops::RangeInclusive<u64> = 10..=604_800;
 
+/// The least `--store-quota`: the built-in objects take a part of it, and `512` is a forgotten unit.
+pub(crate) const LEAST_STORE_QUOTA_BYTES: u64 = 1 << 20;
+
+/// How often a server measures its memory and disk, and sets the store's metrics: once for each scrape.
+pub(crate) const CAPACITY_PERIOD: Duration = Duration::from_secs(10);
+
 /// What `--node-suspect-seconds` may be. A sign of life may need a second to reach the leader.
 pub(crate) const NODE_SUSPECT_SECONDS: std::ops::RangeInclusive<u64> = 2..=3_600;
 

@@ -14,9 +14,19 @@ pub(crate) const LOCAL_BACKUP_TIME: &str = "pontoon_server_local_backup_timestam
 pub(crate) const LOCAL_BACKUP_FAILURES: &str = "pontoon_server_local_backup_failures_total";
 /// The size of all backups on this server's disk.
 pub(crate) const LOCAL_BACKUP_BYTES: &str = "pontoon_server_local_backup_bytes";
+/// What all objects cost.
+pub(crate) const STORE_USED_BYTES: &str = "pontoon_server_store_used_bytes";
+/// What they may cost.
+pub(crate) const STORE_QUOTA_BYTES: &str = "pontoon_server_store_quota_bytes";
 
 /// Says what each metric is.
 pub(crate) fn describe() {
+    describe_gauge!(
+        STORE_USED_BYTES,
+        Unit::Bytes,
+        "The size of all objects, as the store's quota counts it"
+    );
+    describe_gauge!(STORE_QUOTA_BYTES, Unit::Bytes, "The store's quota");
     describe_gauge!(
         LOCAL_BACKUP_TIME,
         Unit::Seconds,

@@ -9,6 +9,7 @@ mod maintenance;
 mod manifests;
 mod planner;
 mod public_address;
+mod quota;
 #[cfg(test)]
 mod rotation;
 mod shared_address;
@@ -145,6 +146,7 @@ pub(crate) struct ControlPlane {
     data_dir: PathBuf,
     place: ServerRecord,
     new_formats: bool,
+    store_quota: Option<u64>,
     manifests_dir: Option<PathBuf>,
     console_url: Option<String>,
     /// Where it is reached, if it may have other servers beside it.
@@ -332,6 +334,7 @@ impl ControlPlane {
             data_dir,
             place,
             new_formats: config.new_formats,
+            store_quota: config.store_quota,
             manifests_dir: config.manifests_dir.clone(),
             // In `dev`, only pods reach that address.
             console_url: config
@@ -480,6 +483,16 @@ impl ControlPlane {
         pontoon_apiserver::bootstrap(&self.api)
             .await
             .context("the first objects cannot be made")?;
+        // Behind the first objects, which a full store must not refuse.
+        let capacity = quota::CapacityKeeper {
+            consensus: self.consensus.clone(),
+            directory: self.data_dir.join("server"),
+            setting: self.store_quota,
+        };
+        Box::pin(capacity.refresh()).await;
+        let keeping = (self.stop.clone()).run_until_cancelled_owned(Box::pin(capacity.run()));
+        self.tasks
+            .spawn(async { keeping.await.unwrap_or_default() });
         let folder = pontoon_apiserver::verbs::Folder::new(self.api.clone(), self.place.member);
         self.tasks.spawn(manifests::run(
             folder,

@@ -35,6 +35,7 @@ mod recovery;
 pub mod sets;
 pub mod sign_in;
 mod signals;
+mod store_usage;
 pub mod streams;
 pub mod target;
 pub mod transport;

@@ -3,6 +3,13 @@
 /// On the response of `PeerRecovery.Condition`: the server's time in Unix seconds. Older servers omit it.
 pub const CLOCK_METADATA: &str = "pontoon-clock";
 
+/// On the response of `Cluster.Status`: what all objects cost, in bytes. Older servers omit it. A field
+/// would change the type that the released `Client::status` returns.
+pub const STORE_USED_METADATA: &str = "pontoon-store-used-bytes";
+
+/// Beside it: the store's quota. `u64::MAX` stands for none.
+pub const STORE_QUOTA_METADATA: &str = "pontoon-store-quota-bytes";
+
 /// The field selector of a gRPC list that may leave out healthy replicas of pods that it has.
 /// An older server refuses it with 400.
 pub const POD_SAMPLE: &str = "pontoon.sample=true";

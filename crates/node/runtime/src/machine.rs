@@ -117,7 +117,24 @@ pub fn own_memory_headroom() -> Option<u64> {
     memory_headroom(Path::new("/sys/fs/cgroup"), &own)
 }
 
+/// The memory of the machine, or the lowest limit of this process's cgroups if that is less.
+pub fn own_memory_bytes() -> u64 {
+    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let limit = memory_limit(Path::new("/sys/fs/cgroup"), &own);
+    memory().capacity.min(limit.unwrap_or(u64::MAX))
+}
+
 fn memory_headroom(root: &Path, memberships: &str) -> Option<u64> {
+    lowest_of_limited(root, memberships, u64::saturating_sub)
+}
+
+fn memory_limit(root: &Path, memberships: &str) -> Option<u64> {
+    lowest_of_limited(root, memberships, |limit, _| limit)
+}
+
+/// The lowest figure among a process's memory cgroups and their parents. `figure` gets the limit,
+/// and the use without the page cache.
+fn lowest_of_limited(root: &Path, memberships: &str, figure: fn(u64, u64) -> u64) -> Option<u64> {
     let of_hierarchy = |line: &str| {
         let (controllers, path) = line.split_once(':')?.1.split_once(":/")?;
         let (limit, usage, prefix) = match controllers {
@@ -137,7 +154,7 @@ fn memory_headroom(root: &Path, memberships: &str) -> Option<u64> {
             let stat = |name: &str| field(&group.join("memory.stat"), &format!("{prefix}{name}"));
             let limit = number(limit)?;
             let cache = stat("active_file").unwrap_or(0) + stat("inactive_file").unwrap_or(0);
-            Some(limit.saturating_sub(number(usage)?.saturating_sub(cache)))
+            Some(figure(limit, number(usage)?.saturating_sub(cache)))
         };
         Path::new(path).ancestors().filter_map(of_group).min()
     };
@@ -164,5 +181,6 @@ mod tests {
             fs::write(root.path().join(file), text).unwrap();
         }
         assert_eq!(headroom(), Some(123));
+        assert_eq!(memory_limit(root.path(), "0::/slice/agent\n"), Some(1000));
     }
 }

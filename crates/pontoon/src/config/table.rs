@@ -149,6 +149,8 @@ pub(crate) const GROUPS: &[(&str, &[Setting])] = &[
     ("Stored data", &[
         Setting::new(CONTROL, "history-seconds", "DURATION").or("300")
             .help("How long old revisions are kept, for watches that resume and for --at. The same on all servers"),
+        Setting::new(CONTROL, "store-quota", "SIZE")
+            .help("What all objects may take, or 0 for no limit. The lowest value among the servers holds [default: up to a quarter of the memory or disk]"),
         Setting::new(CONTROL, "snapshot-entries", "N").or("100000")
             .help("Log entries between two snapshots. As many older entries are kept for slow servers. The same on all servers"),
         Setting::new(CONTROL, "new-formats", "auto|off").or("auto")

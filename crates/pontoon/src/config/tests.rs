@@ -67,6 +67,19 @@ fn history_is_kept_for_five_minutes_or_as_long_as_is_said() {
 }
 
 #[test]
+fn the_quota_of_the_store_is_a_size_or_zero() {
+    let quota = |text: &str| {
+        read(&["--store-quota", text], &[])
+            .map(|it| it.store_quota)
+            .ok()
+    };
+    assert_eq!(read(&[], &[]).unwrap().store_quota, None);
+    assert_eq!(quota("2Gi"), Some(Some(2 << 30)));
+    assert_eq!(quota("0"), Some(Some(0)));
+    assert_eq!(["512", "512m", "much"].map(quota), [None; 3]);
+}
+
+#[test]
 fn the_times_of_a_failed_node_are_settings() {
     let timing = |flags: &[&str]| read(flags, &[]).map(|config| config.node_timing);
     let standard = pontoon_controllers::node_health::Timing::STANDARD;

@@ -234,6 +234,7 @@ impl LocalServer for ThisServer {
             ("stalled", stall_fault(&self.consensus)),
             ("rollback", rollback_fault(&self.consensus)),
             ("backups", self.backups.fault()),
+            ("quota", super::quota::fault(&self.consensus)),
             ("strays", self.stray_fault()),
             ("clone", self.clone_fault()),
             ("crashes", self.crashes.get().and_then(CrashCounter::fault)),

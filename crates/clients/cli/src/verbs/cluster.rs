@@ -151,6 +151,8 @@ impl Cluster {
                 let status = client.status().await?;
                 let mut shown = Shown::of(&status);
                 shown.faults = servers::faults(session).await.unwrap_or_default();
+                let usage = Box::pin(pontoon_client::internal::store_usage(client)).await;
+                shown.store = usage.unwrap_or_default();
                 if status.leader_id != 0 {
                     shown.trial = Box::pin(trial::notice(session)).await;
                 }

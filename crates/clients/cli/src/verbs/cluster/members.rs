@@ -2,6 +2,7 @@
 
 use crate::output::{json, or_none, table};
 use crate::{console::Console, error::CliError};
+use pontoon_client::internal::StoreUsage;
 use pontoon_client::messages::{Member, StatusResponse};
 use pontoon_diagnosis::internal::Check;
 use pontoon_operations::internal::servers::Fault;
@@ -20,6 +21,8 @@ pub struct Shown<'a> {
     pub faults: Vec<Fault>,
     /// Set in a trial restore.
     pub trial: Option<Check>,
+    /// Older servers do not say.
+    pub store: Option<StoreUsage>,
 }
 
 impl<'a> Shown<'a> {
@@ -35,6 +38,7 @@ impl<'a> Shown<'a> {
             last: last.unwrap_or(0),
             faults: Vec::new(),
             trial: None,
+            store: None,
         }
     }
 
@@ -131,6 +135,14 @@ impl<'a> Shown<'a> {
         ] {
             console.line(&format!("{:<13} {text}", format!("{name}:")))?;
         }
+        if let Some(store) = self.store {
+            let used = store.used_bytes.div_ceil(1 << 20);
+            let text = match store.quota_bytes {
+                Some(quota) => format!("{used} MiB of a quota of {} MiB", quota.div_ceil(1 << 20)),
+                None => format!("{used} MiB, without a quota"),
+            };
+            console.line(&format!("{:<13} {text}", "Store:"))?;
+        }
         if let Some(trial) = &self.trial {
             console.line(&format!("{:<13} {trial}", "Trial:"))?;
         }
@@ -171,6 +183,7 @@ impl<'a> Shown<'a> {
             "term": status.term,
             "revision": status.revision,
             "appliedIndex": status.applied_index,
+            "store": self.store.map(|it| json!({"usedBytes": it.used_bytes, "quotaBytes": it.quota_bytes})),
             "members": self.members.iter().map(member).collect::<Vec<_>>(),
         });
         if let Some(trial) = &self.trial {
