@@ -48,6 +48,10 @@ test-doors: needs-cluster build venv
 test-authorities: needs-cluster build venv
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO_TEST) --test authority_drills
 
+.PHONY: test-memory
+test-memory: needs-cluster build venv
+	PONTOON_VENV=$(abspath $(VENV)) PONTOON_MEMORY_MIB=$(or $(MIB),512) $(CARGO_TEST) --test memory
+
 .PHONY: test-encryption
 test-encryption: needs-cluster guest build
 	$(CARGO_TEST) --test wireguard in_a_guest -- --nocapture
