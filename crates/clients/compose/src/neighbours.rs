@@ -19,7 +19,7 @@ struct NextVersion<'a> {
     /// Its namespace and name.
     project: Option<(&'a str, &'a str)>,
     parts: BTreeSet<&'a str>,
-    names: BTreeSet<Command>,
+    names: BTreeSet<String>,
     /// By the label of the place that they write to.
     writers: BTreeMap<&'a str, Vec<&'a Rendered<'a>>>,
     /// The services whose image is not known.

@@ -33,6 +33,7 @@ mod consensus;
 mod copies;
 pub mod disk;
 mod durable;
+mod expiry;
 mod fit;
 mod forward;
 mod health;

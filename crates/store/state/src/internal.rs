@@ -6,4 +6,7 @@ pub mod level {
 pub mod marker {
     pub use crate::marker::*;
 }
+pub mod quota {
+    pub use crate::quota::*;
+}
 pub use crate::span::Span;
