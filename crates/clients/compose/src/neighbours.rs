@@ -7,6 +7,7 @@ use crate::render::{PART_LABEL, WRITER_LABEL, WRITES_PATH, peer_label};
 use crate::running::writes;
 use crate::stored::{has_data_in_container, is_at_rest};
 use crate::{Manifests, Model, PROJECT_LABEL, units::label};
+use pontoon_types::internal::Command;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,7 @@ struct NextVersion<'a> {
     /// Its namespace and name.
     project: Option<(&'a str, &'a str)>,
     parts: BTreeSet<&'a str>,
-    names: BTreeSet<String>,
+    names: BTreeSet<Command>,
     /// By the label of the place that they write to.
     writers: BTreeMap<&'a str, Vec<&'a Rendered<'a>>>,
     /// The services whose image is not known.

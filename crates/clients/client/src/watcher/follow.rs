@@ -121,7 +121,7 @@ mod tests {
     fn a_start_inside_a_transaction_does_not_get_its_earlier_changes_after_a_break() {
         let change = |name, revision| {
             let mut event = event(watch_event::Type::Added, name, 14);
-            event.object.as_mut().unwrap().revision = revision;
+            event.object.as_mut().expect("it has a name").revision = revision;
             event
         };
         let mut told = Told::new(11);
