@@ -300,6 +300,9 @@ pub const PAGE_VIEW_AGE: Duration = Duration::from_secs(300);
 /// Bytes of a list's answer sent at once.
 pub const LIST_CHUNK_BYTES: usize = 64 << 10;
 
+/// Bytes of objects from which on a table is made while it is sent. Parsed, they take several times as much.
+pub(crate) const RENDERED_LIST_BYTES: usize = 4 << 20;
+
 /// How often a watch that asked for bookmarks gets one when nothing it sees changes: Kubernetes'
 /// `defaultBookmarkFrequency`.
 pub const BOOKMARK_PERIOD: Duration = Duration::from_secs(60);

@@ -7,7 +7,7 @@ use super::options;
 use super::table::{Maker, partial, partial_list};
 use super::{exec, forward, protobuf, stream};
 use crate::error::{VerbError, internal_error};
-use crate::limits::LIST_CHUNK_BYTES;
+use crate::limits::{LIST_CHUNK_BYTES, RENDERED_LIST_BYTES};
 use crate::request::Target;
 use crate::server::ApiServer;
 use crate::verbs::{Items, Listing};
@@ -92,7 +92,11 @@ fn list(kind: KindRef, listed: Listing, form: Form, maker: &Maker) -> Result<Ans
     if form == Form::JSON {
         return Ok(Answer::new(JSON, streamed(&kind, &metadata, listed.items)));
     }
-    if form.encoding == Encoding::Json && listed.items.bytes().is_none() {
+    let is_large = listed
+        .items
+        .bytes()
+        .is_none_or(|it| it > RENDERED_LIST_BYTES);
+    if form.encoding == Encoding::Json && is_large {
         let body = reshaped(maker.clone(), form.shape, metadata, listed.items);
         return Ok(Answer::new(JSON, body));
     }
