@@ -58,7 +58,7 @@ pub(crate) fn is_configured_for(review: &Review<'_>) -> bool {
 
 pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
     let configuration = Configuration::of(review.view);
-    let place = original_place(review);
+    let place = original_place(review)?;
     let original = place.as_ref().map(|place| review_at(review, place));
     let judged = original.as_ref().unwrap_or(review);
     let policies = configuration.mutating.policies(judged);
@@ -92,7 +92,7 @@ pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop>
 }
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    if let Some((place, pod)) = original_place(review).zip(object) {
+    if let Some((place, pod)) = original_place(review)?.zip(object) {
         let mut pod = pod.clone();
         meta_mut(&mut pod)?.insert("namespace".into(), place.namespace.as_str().into());
         return judge(&review_at(review, &place), Some(&pod));

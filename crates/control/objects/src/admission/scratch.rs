@@ -1,8 +1,9 @@
 //! The scratch namespaces of rehearsals. Only the cluster writes there, and it confines each pod.
 
+use super::configured::is_configured_for;
 use crate::json::namespace_key;
 use crate::restore::scratch::{ORIGINAL, confine, is_scratch, retain, take};
-use crate::{Operation, Origin, Review, Stop, Target, references};
+use crate::{Operation, Origin, Review, Stop, Target, VerbError, references};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Pod};
 use pontoon_api::Body;
 use pontoon_state::Key;
@@ -13,7 +14,27 @@ const PRIORITY: i32 = -1_000_000_000;
 
 /// For a new pod of a rehearsal, its place in the original namespace, whose policies it must obey.
 /// Other objects have lost the labels that policies may demand.
-pub(super) fn original_place(review: &Review<'_>) -> Option<Target> {
+///
+/// # Errors
+/// 403 when that namespace is deleted, and a policy or webhook might have chosen it by its labels.
+pub(super) fn original_place(review: &Review<'_>) -> Result<Option<Target>, VerbError> {
+    let Some(place) = named_place(review) else {
+        return Ok(None);
+    };
+    let original = &place.namespace;
+    if review.view.of::<Namespace>().find("", original).is_some() {
+        return Ok(Some(place));
+    }
+    match is_configured_for(review) {
+        true => Err(review.target.forbidden(format!(
+            "it must obey the admission policies and webhooks of namespace {original}, which is deleted. \
+             Create that namespace again with its labels"
+        ))),
+        false => Ok(None),
+    }
+}
+
+fn named_place(review: &Review<'_>) -> Option<Target> {
     if !is_scratch(&review.target.namespace) || !review.creates_kind::<Pod>() {
         return None;
     }
@@ -24,7 +45,7 @@ pub(super) fn original_place(review: &Review<'_>) -> Option<Target> {
         .ok()?;
     let mut target = review.target.clone();
     target.namespace = scratch.metadata.annotations?.remove(ORIGINAL)?;
-    namespaces.find("", &target.namespace).map(|_| target)
+    Some(target)
 }
 
 pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
@@ -143,6 +164,13 @@ mod tests {
         let pod = create(json!([])).unwrap().object;
         assert_eq!(pod["metadata"]["namespace"], name);
         assert_eq!(pod["spec"]["nodeSelector"], json!({"team": "shop"}));
+
+        let orphan = scratch_name(8);
+        let scratch = json!({"metadata": {"annotations": {ORIGINAL: "deleted"}}});
+        cluster.add(Who::Controller, &object("Namespace", &orphan, scratch));
+        let spec = json!({"spec": {"containers": [{"name": "c", "image": "i"}]}});
+        let pod = object("Pod", &format!("{orphan}/a"), spec);
+        refused(cluster.create(Who::Controller, &pod), "which is deleted");
     }
 
     #[test]
