@@ -262,6 +262,9 @@ impl ControlPlane {
         })?;
         config.access.install(&api)?;
         api.recover_with(local.clone());
+        if let Ok(bytes @ 1..) = pontoon_runtime::internal::machine::own_memory_bytes().try_into() {
+            api.limit_memory(bytes);
+        }
         let (for_nodes, for_controllers) = (Threads::for_nodes()?, Threads::for_controllers()?);
         api.serve_nodes_on(for_nodes.handle().clone());
         let (reconcile, stopped) = watch::channel(false);

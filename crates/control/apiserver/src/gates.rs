@@ -3,12 +3,13 @@
 //! - [`places`] count what is open: requests, watches, connections. Watches count apart, so that
 //!   informers cannot starve requests.
 //! - [`seats`] share the processors among flows, and [`levels`] says which flow a request is in.
-//! - [`budgets`] bound the memory of a team's bodies.
+//! - [`budgets`] bound the memory of a team's bodies, and [`memory`] that of all.
 //! - A [`Ticket`] takes one request through seats and budgets. A [`Visitor`] is one connection.
 
 mod budgets;
 mod console;
 mod levels;
+mod memory;
 mod seats;
 mod ticket;
 mod visitor;
@@ -26,11 +27,12 @@ use crate::limits::{
 };
 use crate::metrics::{Open, refused};
 use budgets::Budgets;
+use memory::Memory;
 use pontoon_identity::Identity;
 use pontoon_identity::strangers::Strangers;
 use pontoon_world::World;
 use seats::Seats;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The gates.
@@ -51,6 +53,8 @@ pub(crate) struct Gates {
     waiting_bodies: Places,
     bodies: Budgets,
     decoded: Budgets,
+    /// Unset where the size of the memory is not known.
+    memory: OnceLock<Memory>,
     lists: Budgets,
     backups: Arc<Semaphore>,
     seats: Arc<Seats>,
@@ -78,10 +82,15 @@ impl Gates {
             waiting_bodies: Places::new("bodies", BODIES_WAITING),
             bodies: Budgets::new(TEAM_BODY_BYTES),
             decoded: Budgets::new(TEAM_DECODED_BYTES),
+            memory: OnceLock::new(),
             lists: Budgets::new(LISTS_PER_USER),
             backups: Arc::new(Semaphore::new(CONCURRENT_BACKUPS)),
             seats: Seats::new(processors, world),
         })
+    }
+
+    pub(crate) fn limit_memory(&self, bytes: usize) {
+        self.memory.get_or_init(|| Memory::new(bytes));
     }
 
     /// Leave to serve a request.

@@ -147,6 +147,16 @@ pub const SMALL_DECODED_BYTES: usize = 256 << 10;
 /// Memory of the larger decoded bodies of one team.
 pub const TEAM_DECODED_BYTES: usize = 128 << 20;
 
+/// The larger decoded bodies of all users take this part of a server's memory, as do the bodies of
+/// administrators. A write holds its object about five times.
+pub(crate) const REQUESTS_MEMORY_SHARE: usize = 16;
+
+/// One decoded body may take this part, and is then worked on alone.
+pub(crate) const LARGEST_DECODED_SHARE: usize = 8;
+
+/// It may always take this much, because the largest ConfigMap in protobuf is estimated at half of it.
+pub(crate) const LARGEST_DECODED_BYTES_AT_LEAST: usize = 64 << 20;
+
 /// Memory for each byte of YAML or protobuf, where three bytes can make a map.
 pub const DECODED_PER_BYTE: usize = 32;
 

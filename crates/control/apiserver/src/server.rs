@@ -189,6 +189,12 @@ impl ApiServer {
         self.node_runtime.get_or_init(|| runtime);
     }
 
+    /// Keeps large requests within a part of this much memory. Only the first call counts.
+    #[doc(hidden)]
+    pub fn limit_memory(&self, bytes: usize) {
+        self.gates.limit_memory(bytes);
+    }
+
     /// Serves `pontoon.v1.Recovery` from this process and disk. Only the first call counts.
     pub fn recover_with(&self, local: Arc<dyn LocalServer>) {
         self.local.get_or_init(|| local);

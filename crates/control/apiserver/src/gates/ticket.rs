@@ -38,7 +38,8 @@ struct Inner {
     schema: Option<Arc<Schema>>,
     is_large: AtomicBool,
     body: Mutex<Option<OwnedSemaphorePermit>>,
-    decoded: Mutex<Option<OwnedSemaphorePermit>>,
+    /// Of the team's budget, and of the server's.
+    decoded: Mutex<[Option<OwnedSemaphorePermit>; 2]>,
 }
 
 impl Ticket {
@@ -137,25 +138,48 @@ impl Ticket {
         Ok(())
     }
 
+    /// As [`Ticket::expect_body`], for the only body of a request. Administrators wait too: no stream
+    /// keeps their budget.
+    pub(crate) async fn expect_whole_body(&self, bytes: usize) -> Result<(), VerbError> {
+        self.expect_body(bytes).await?;
+        if let Some(memory) = self.0.gates.memory.get()
+            && self.0.holder.is_administrator()
+        {
+            let permit = memory.take_body(bytes).await;
+            *self.0.body.lock() = permit;
+        }
+        Ok(())
+    }
+
     /// What [`Ticket::expect_body`] took, for whoever keeps the body longer or shorter than the
     /// request lasts.
     pub(crate) fn take_body(&self) -> Option<OwnedSemaphorePermit> {
         self.0.body.lock().take()
     }
 
-    /// Before a body is decoded into so much memory. If that is much, it waits for the team's budget,
-    /// and the rest of the request leaves the runtime's workers.
-    pub(crate) async fn expect_decoded(&self, bytes: usize) {
+    /// Before a body is decoded into so much memory. If that is much, it waits for the budgets of team
+    /// and server, and the rest of the request leaves the runtime's workers.
+    ///
+    /// # Errors
+    /// 413 when it is too much for the server.
+    pub(crate) async fn expect_decoded(&self, bytes: usize) -> Result<(), VerbError> {
         let Inner { gates, holder, .. } = &*self.0;
         if bytes <= SMALL_DECODED_BYTES {
-            return;
+            return Ok(());
         }
-        if !holder.is_administrator() {
-            let permit = gates.decoded.take(holder.team, bytes).await;
-            *self.0.decoded.lock() = permit;
-        }
+        *self.0.decoded.lock() = [None, None];
+        let of_team = match holder.is_administrator() {
+            true => None,
+            false => gates.decoded.take(holder.team, bytes).await,
+        };
+        let of_server = match gates.memory.get() {
+            Some(memory) => memory.take_decoded(bytes).await?,
+            None => None,
+        };
+        *self.0.decoded.lock() = [of_team, of_server];
         self.0.is_large.store(true, Relaxed);
         tokio::task::yield_now().await;
+        Ok(())
     }
 
     /// Says which schema and level the request had.

@@ -57,7 +57,7 @@ impl Front {
         // Boxed, so that the futures around it do not each make room for it.
         let seated: BoxFuture<'_, Result<T, VerbError>> = Box::pin(async move {
             let _admitted = ticket.admit()?;
-            ticket.expect_decoded(memory).await;
+            ticket.expect_decoded(memory).await?;
             ticket
                 .run(std::pin::pin!(work(self, caller, message)))
                 .await

@@ -45,7 +45,7 @@ async fn read_up_to(asked: &mut Asked, most: usize) -> Result<Bytes, VerbError> 
             return Err(too_large());
         }
         if length > SMALL_BODY_BYTES && bytes.len() <= SMALL_BODY_BYTES {
-            Box::pin(asked.ticket.expect_body(announced.unwrap_or(most))).await?;
+            Box::pin(asked.ticket.expect_whole_body(announced.unwrap_or(most))).await?;
             deadline = Instant::now() + BODY_TIMEOUT;
             bytes.reserve_exact(announced.unwrap_or(0).saturating_sub(bytes.len()));
         }
@@ -58,7 +58,7 @@ async fn read_up_to(asked: &mut Asked, most: usize) -> Result<Bytes, VerbError> 
     } else {
         bytes.len() * DECODED_PER_BYTE
     };
-    asked.ticket.expect_decoded(memory).await;
+    asked.ticket.expect_decoded(memory).await?;
     Ok(bytes.into())
 }
 

@@ -162,6 +162,41 @@ async fn the_length_of_a_message_decides_who_may_send_it_and_each_has_a_deadline
 }
 
 #[tokio::test(start_paused = true)]
+async fn on_a_small_server_the_large_bodies_of_administrators_wait_too_and_a_huge_one_is_refused() {
+    let server = server().await;
+    server.limit_memory(16 << 20);
+    let post = |name: &str, text: String| {
+        let (rest, mut map) = (Rest::new(server.clone(), admin()), map(name));
+        map["data"]["k"] = text.into();
+        Box::pin(async move { rest.post(MAPS, &map).await })
+    };
+    let call = (Method::POST, MAPS, JSON);
+    let mut hog = Box::pin(unfinished(
+        &server,
+        Some(admin()),
+        call,
+        vec![b' '; 100_000],
+    ));
+    assert!(
+        tokio::time::timeout(Duration::from_secs(1), &mut hog)
+            .await
+            .is_err()
+    );
+    let mut large = post("large", "x".repeat(500_000));
+    assert!(
+        tokio::time::timeout(BODY_TIMEOUT / 2, &mut large)
+            .await
+            .is_err()
+    );
+    assert_eq!(post("small", "x".into()).await.code, 201);
+    drop(hog);
+    assert_eq!(large.await.code, 201);
+    let huge = post("huge", "{".repeat(200_000)).await;
+    assert_eq!(huge.code, 413);
+    assert!(huge.text.contains("16 MiB of memory"), "{}", huge.text);
+}
+
+#[tokio::test(start_paused = true)]
 async fn large_bodies_wait_only_for_those_of_their_own_team() {
     let server = server().await;
     with_teams(&server).await;
