@@ -164,7 +164,7 @@ async fn a_handle_that_outlives_its_term_neither_writes_nor_confirms() {
 }
 
 /// Product code that asks who leads for another reason than to do the leader's work, and how often.
-const ASKS_WHO_LEADS: [(&str, usize); 9] = [
+const ASKS_WHO_LEADS: [(&str, usize); 10] = [
     // A released method takes one step of a task.
     ("control/apiserver/src/compat.rs", 1),
     // It shows the leader.
@@ -182,6 +182,8 @@ const ASKS_WHO_LEADS: [(&str, usize); 9] = [
     ("pontoon/src/wiring.rs", 2),
     // A new leader gives nodes their grace period again.
     ("pontoon/src/wiring/liveness.rs", 2),
+    // One server reports a fault for another that is down.
+    ("pontoon/src/wiring/quota.rs", 1),
 ];
 
 fn sources(path: PathBuf) -> Vec<PathBuf> {

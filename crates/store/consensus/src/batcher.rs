@@ -67,8 +67,8 @@ impl Batcher {
         }
         match answered.await {
             Ok(Ok(done)) => Ok(At::from(done.log_id)),
-            Ok(Err(ClientWriteError::ForwardToLeader(elsewhere))) => {
-                Err(LeadError::NotDone(elsewhere.to_string()))
+            Ok(Err(ClientWriteError::ForwardToLeader(_))) => {
+                Err(LeadError::NotDone("the leader has changed".into()))
             }
             Ok(Err(error)) => Err(LeadError::Unknown(error.to_string())),
             Err(_) => {

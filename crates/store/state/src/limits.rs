@@ -135,6 +135,9 @@ pub(crate) const QUOTA_WARNING_PERCENT: u64 = 80;
 /// The growth of a small change. Also a change that adds nothing can add a manager's fields.
 pub(crate) const SMALL_GROWTH_BYTES: u64 = 8 << 10;
 
+/// The growth of a workload that is scaled or suspended, or of a node that is cordoned: a manager's entry.
+pub(crate) const SCALE_GROWTH_BYTES: u64 = 1 << 10;
+
 /// The growth of a node's report: the first status of a pod with dozens of containers.
 pub(crate) const REPORT_GROWTH_BYTES: u64 = 64 << 10;
 

@@ -6,7 +6,7 @@ use crate::command::{Transaction, Write};
 use crate::encoding::Encoded;
 use crate::journal::Note;
 use crate::key::Key;
-use crate::limits::{OBJECT_BYTES, REPORT_GROWTH_BYTES, SMALL_GROWTH_BYTES};
+use crate::limits::{OBJECT_BYTES, REPORT_GROWTH_BYTES, SCALE_GROWTH_BYTES, SMALL_GROWTH_BYTES};
 use crate::object::{Meta, Object, PODS};
 use crate::raw::RawJson;
 use crate::records::{MEMBERS, REPLACEMENTS, REVOCATIONS, Record as _, TOKENS};
@@ -18,19 +18,17 @@ const NODES: &str = "nodes";
 const LEASES: &str = "leases.coordination.k8s.io";
 const NODE_LEASES_NAMESPACE: &str = "kube-node-lease";
 
-/// What a write is for. Each class has one step of headroom more than the one before, so a flood of
+/// What a write is for. Each class has more headroom than the one before, so a flood of
 /// one class stops no later one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
     /// A client creates an object, or grows one much. It ends at the quota.
     Client,
-    /// Events, and new leases.
+    /// Events, new leases, and a client's small change of an object.
     Optional,
     /// A controller creates an object, or grows one much.
     Workload,
-    /// A small change of an object, such as a Deployment's scale.
-    Change,
-    /// Nodes' reports, bindings, leases, and the cluster's records.
+    /// Nodes' reports, statuses, bindings, leases, the cluster's records, and the scale of a workload.
     Upkeep,
     /// Deletions, and what replaces a server. It has no limit.
     Exempt,
@@ -71,6 +69,11 @@ pub(super) fn meta_of(key: &Key, object: &Encoded) -> Meta {
 /// Whether it is one of the cluster's own records. No kind can have that group.
 pub(super) fn is_record(key: &Key) -> bool {
     key.resource.ends_with(".pontoon")
+}
+
+fn can_stop_pods(resource: &str) -> bool {
+    let group = resource.split_once('.').map(|(_, group)| group);
+    matches!(group, Some("apps" | "batch")) || [NODES, "replicationcontrollers"].contains(&resource)
 }
 
 impl Demand {
@@ -131,10 +134,9 @@ impl Demand {
             _ if self.growth == 0 => true,
             Class::Client => after <= quota,
             Class::Optional => after <= steps(1),
-            // The second step is for workloads that are smaller than what is left of it. So one that
+            // The third step is for workloads that are smaller than what is left of it. So one that
             // grows without end leaves room for the replacement of others' pods.
-            Class::Workload => after <= steps(1) || after + self.sibling_bytes <= steps(2),
-            Class::Change => after <= steps(3),
+            Class::Workload => after <= steps(2) || after + self.sibling_bytes <= steps(3),
             Class::Upkeep => after <= steps(4),
             Class::Exempt => true,
         }
@@ -181,7 +183,12 @@ impl<'a> Put<'a> {
             _ if is_record(self.key) => Class::Upkeep,
             (Some(_), PODS | LEASES) | (_, NODES) if may_be_report => Class::Upkeep,
             (None, LEASES) if &*self.key.namespace == NODE_LEASES_NAMESPACE => Class::Upkeep,
-            (Some(_), _) if is_small => Class::Change,
+            (Some(_), _) if is_small && is_controller => Class::Upkeep,
+            // A workload that holds the headroom must be scaled down.
+            (Some(_), _) if growth <= SCALE_GROWTH_BYTES && can_stop_pods(resource) => {
+                Class::Upkeep
+            }
+            (Some(_), _) if is_small => Class::Optional,
             _ if is_controller => Class::Workload,
             (None, LEASES) if is_small => Class::Optional,
             _ => Class::Client,

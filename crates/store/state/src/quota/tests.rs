@@ -111,16 +111,18 @@ fn writes_under_way_count() {
 fn no_flood_stops_what_matters_more_and_all_of_them_end() {
     let store = store();
     assert!(takes(&store, pod("web", 0, 3_000)));
+    assert!(takes(&store, put("deployments.apps", "runaway", 0)));
     fill(&store);
+    flood(&store, |it| put("secrets", "0", it * 8_000));
+    assert!(takes(&store, pod("large", 0, 1_000_000)), "after changes");
     flood(&store, |it| pod("runaway", it, LARGE));
     flood(&store, |it| put("events", &it.to_string(), 0));
     assert!(takes(&store, pod("web", 1, 3_000)), "a replacement");
     flood(&store, |it| pod(&format!("job{it}"), 0, 3_000));
     assert!(
-        takes(&store, put("configmaps", "0", LARGE + 5_000)),
-        "a small change"
+        takes(&store, put("deployments.apps", "runaway", 500)),
+        "a scale"
     );
-    flood(&store, |it| put("secrets", "0", it * 8_000));
     let mut report = pod("web", 0, 20_000);
     report.fence = None;
     report.writes.extend(put("events", "started", 500).writes);
@@ -140,7 +142,7 @@ fn a_store_far_above_its_quota_still_replaces_pods() {
     enforce(&store, QUOTA);
     assert!(!takes(&store, put("configmaps", "new", 0)));
     assert!(takes(&store, pod("web", 0, 3_000)));
-    assert!(flood(&store, |it| pod("runaway", it, LARGE)) < 20);
+    assert!(flood(&store, |it| pod("runaway", it, LARGE)) < 45);
 }
 
 #[test]
