@@ -16,9 +16,6 @@ pub enum PullError {
     /// The pod was deleted before its turn.
     #[error("the pod is gone")]
     PodGone,
-    /// The caller has given up.
-    #[error("the pull takes too long")]
-    TimedOut,
 }
 
 /// What prefetches need beside the store.

@@ -74,4 +74,4 @@ pub(crate) const REPLICA_PULLED_PODS: usize = 8;
 pub(crate) const REPLICA_PULLS_PER_NODE: usize = 2;
 
 /// A registry that hangs must not keep a node from its other pulls.
-pub(crate) const REPLICA_PULL_TIMEOUT: Duration = Duration::from_secs(900);
+pub(crate) const REPLICA_PULL_TURN: Duration = Duration::from_secs(900);

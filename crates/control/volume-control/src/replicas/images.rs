@@ -2,7 +2,7 @@
 //! leader asks again before the nodes' holds expire.
 
 use super::workload::Workload;
-use crate::limits::{REPLICA_PULL_TIMEOUT, REPLICA_PULLED_PODS, REPLICA_PULLS_PER_NODE};
+use crate::limits::{REPLICA_PULL_TURN, REPLICA_PULLED_PODS, REPLICA_PULLS_PER_NODE};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::pod::all_containers_mut;
 use pontoon_identity::places::Holder;
@@ -17,6 +17,7 @@ use pontoon_successors::internal::order;
 use pontoon_successors::internal::{PullError, Puller};
 use pontoon_wire::internal::node::v1::Assign;
 use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{sleep, timeout};
@@ -127,12 +128,23 @@ async fn attempt(
     pull: &Pull,
     permits: &Semaphore,
 ) -> Result<(), PullError> {
-    let _permit = permits.acquire().await;
-    let pod = message(&store.view(), &pull.pod).ok_or(PullError::PodGone)?;
-    let pulled = puller.pull(&pull.node, Holder::namespace(&pull.pod.namespace), pod);
-    timeout(REPLICA_PULL_TIMEOUT, pulled)
-        .await
-        .map_err(|_| PullError::TimedOut)?
+    let pulling = async {
+        let pod = message(&store.view(), &pull.pod).ok_or(PullError::PodGone)?;
+        let holder = Holder::namespace(&pull.pod.namespace);
+        puller.pull(&pull.node, holder, pod).await
+    };
+    in_turn(permits, pulling).await
+}
+
+/// A pull that outlasts its turn goes on, since its link may only be slow, and lets the next begin.
+async fn in_turn<T>(permits: &Semaphore, pulling: impl Future<Output = T>) -> T {
+    let permit = permits.acquire().await;
+    let mut pulling = pin!(pulling);
+    if let Ok(result) = timeout(REPLICA_PULL_TURN, &mut pulling).await {
+        return result;
+    }
+    drop(permit);
+    pulling.await
 }
 
 /// Renewals must not use up a registry's rate limit, so they pull only what is missing.
@@ -147,4 +159,21 @@ fn message(view: &View, key: &Key) -> Option<Assign> {
         }
     }
     order::message(view, &pod)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::Instant;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_pull_finishes_and_holds_up_the_next_for_one_turn() {
+        let (permits, start) = (Semaphore::new(1), Instant::now());
+        let lasting = |turns: u32| async move {
+            sleep(REPLICA_PULL_TURN * turns).await;
+            start.elapsed()
+        };
+        let ends = tokio::join!(in_turn(&permits, lasting(3)), in_turn(&permits, lasting(0)));
+        assert_eq!(ends, (REPLICA_PULL_TURN * 3, REPLICA_PULL_TURN));
+    }
 }
