@@ -107,8 +107,9 @@ def apply_is_atomic(service):
     assert not [item for item in service.List(target=target("configmaps")).items if item.name.startswith("atomic")]
     answer = service.Apply(objects=good, default_namespace="default")
     assert [result.action for result in answer.results] == [1, 1, 1], answer
-    # One transaction is one revision.
-    assert {result.object.revision for result in answer.results} == {answer.revision} and answer.revision > before, answer
+    # Each object has its own revision, and the transaction has the last.
+    revisions = {result.object.revision for result in answer.results}
+    assert len(revisions) == 3 and before < min(revisions) and max(revisions) == answer.revision, answer
     again = service.Apply(objects=good, default_namespace="default")
     assert [result.action for result in again.results] == [3, 3, 3], again
     changed = service.Apply(objects=[config_map("atomic-0", n="9"), good[1]], default_namespace="default")

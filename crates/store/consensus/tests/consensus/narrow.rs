@@ -124,7 +124,13 @@ async fn a_leader_names_the_members_that_a_slow_write_waits_for() {
         fault.contains(&format!("member {}", leader % 3 + 1)),
         "{fault}"
     );
-    assert_eq!(commit_fault(at), None);
+    // The answer to a write comes a moment before its entry counts as applied.
+    in_time(async {
+        while commit_fault(at).is_some() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
     members.agree_and_stop().await;
 }
 
