@@ -28,6 +28,7 @@ mod dns_servers;
 mod expect;
 mod files;
 mod kube_client;
+mod links;
 mod manifests;
 mod membership;
 mod registry;

@@ -4,5 +4,6 @@ pub(crate) mod continuity;
 mod crash;
 mod disks;
 mod ha;
+mod narrow;
 mod repair;
 mod survivor;

@@ -2,13 +2,13 @@
 
 use crate::cli::{Cli, Via};
 use crate::expect::{assert_has, until_has};
+use crate::links::{large_write, narrow, widen};
 use crate::membership::voters;
 use nix::sys::signal::Signal;
 use pontoon_fixtures::eventually;
 use pontoon_tests::{Cluster, Servers};
 use serde_json::Value;
-use std::fs::File;
-use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
 /// The status and the words of the next message.
@@ -91,20 +91,6 @@ fn a_fault_is_told_once_across_a_failed_delivery_and_a_restart() {
     assert!(told.starts_with("resolved: "), "{told}");
 }
 
-/// Lets large packets between servers crawl, while heartbeats pass.
-fn narrow_replication(servers: &Servers) {
-    let network = servers.namespace();
-    network.run("ip", "link set lo mtu 1500");
-    for line in [
-        "qdisc add dev lo root handle 1: htb",
-        "class add dev lo parent 1: classid 1:1 htb rate 100kbit",
-        // The bit is set in lengths from 1,024 to 2,047.
-        "filter add dev lo parent 1: protocol ip u32 match u16 0x400 0x400 at 2 match ip dport 6444 0xffff flowid 1:1",
-    ] {
-        network.run("tc", line);
-    }
-}
-
 #[test]
 fn a_cluster_that_commits_nothing_says_so_in_status_why_and_an_alert() {
     const STOPPED: &str = "no write has been committed";
@@ -114,22 +100,15 @@ fn a_cluster_that_commits_nothing_says_so_in_status_why_and_an_alert() {
         .namespace()
         .inside(|| TcpListener::bind("127.0.0.1:9099").unwrap());
     webhook.set_nonblocking(true).unwrap();
-    servers.must("-n kube-system create secret generic pontoon-alerts --from-literal=url=http://127.0.0.1:9099 --from-literal=after=2s");
+    servers.must("-n kube-system create secret generic pontoon-alerts --from-literal=url=http://127.0.0.1:9099 --from-literal=after=2s \
+         --from-literal=console-url=https://console.test");
     assert!(receive(&webhook, 200).starts_with("test: "));
-    // It needs over two minutes to reach both followers.
-    let large = servers.directory().join("large");
-    let mut random = File::open("/dev/urandom").unwrap().take(900_000);
-    std::io::copy(&mut random, &mut File::create(&large).unwrap()).unwrap();
     let leader = Via(&servers, servers.await_leader(1));
 
-    narrow_replication(&servers);
+    // Only packets of 1,024 to 2,047 bytes wait, so heartbeats pass. The write needs over two minutes.
+    narrow(&servers, "100kbit", "match u16 0x400 0x400 at 2 ");
     std::thread::scope(|scope| {
-        scope.spawn(|| {
-            leader.must(&format!(
-                "create configmap large --from-file={}",
-                large.display()
-            ))
-        });
+        scope.spawn(|| leader.must(&large_write(&servers)));
         let status = eventually("the status is unhealthy", || {
             match leader.ask("cluster status") {
                 it if it.code == 1 => Ok(it.stdout),
@@ -139,7 +118,7 @@ fn a_cluster_that_commits_nothing_says_so_in_status_why_and_an_alert() {
         assert_has(&status, "no write is committed, with 3 of 3 voters up");
         leader.until("why", STOPPED);
         assert!(until_has(STOPPED, || receive(&webhook, 200)).starts_with("firing: "));
-        servers.namespace().run("tc", "qdisc del dev lo root");
+        widen(&servers);
     });
     leader.must("get configmap large");
     leader.until_ok("cluster status");

@@ -44,6 +44,7 @@ mod tests {
             committed: Some(At { term: 1, index: 2 }),
             last: Some(At { term: 1, index: 3 }),
             is_receiving: Some(true),
+            is_congested: true,
         };
         sent.extend(report.encode_to_vec());
         assert_eq!(LogReport::decode(&*sent), Ok(report));

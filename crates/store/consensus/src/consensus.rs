@@ -3,7 +3,7 @@
 use crate::agreement::{self, Agreement};
 use crate::batcher::Batcher;
 use crate::commits::Backlog;
-use crate::config::Config;
+use crate::config::{Config, milliseconds};
 use crate::copies::Copies;
 use crate::disk::{Disk, RaftLog, StateDisk};
 use crate::fit::fit;
@@ -11,7 +11,9 @@ use crate::forward::{self, Parcel};
 use crate::health;
 use crate::intake::Intake;
 use crate::keys::{self, OwnKeys};
-use crate::limits::{FORWARD_PROPOSALS, LAST_WORDS, TASK_END, TASK_END_POLL, WAITING_READS};
+use crate::limits::{
+    CONGESTED_HEARTBEAT, FORWARD_PROPOSALS, LAST_WORDS, TASK_END, TASK_END_POLL, WAITING_READS,
+};
 use crate::log_store::LogStore;
 use crate::majority::Silent;
 use crate::membership::{self, MembershipError};
@@ -199,10 +201,14 @@ impl Consensus {
             id: config.node,
         };
         let peers = Arc::new(Peers::new(me, config.tls.clone(), dialer));
-        let settings = config
+        let mut settings = config
             .raft()
             .validate()
             .map_err(|error| OpenError::Config(error.to_string()))?;
+        // Without its ticks, openraft takes this for how long a heartbeat may take. That is longer
+        // than the lease on a full link, which `validate` would refuse. `network` keeps the usual limit.
+        let heartbeat_limit = std::time::Duration::from_millis(settings.heartbeat_interval);
+        settings.heartbeat_interval = milliseconds(heartbeat_limit.max(CONGESTED_HEARTBEAT));
         let mut log = LogStore::new(log);
         let replayed = log.replay(&mut machine).await;
         replayed.map_err(|error| OpenError::Raft(error.to_string()))?;
@@ -211,6 +217,7 @@ impl Consensus {
             keys: keys.clone(),
             purged: log.purge_point(),
             outgoing: outgoing.clone(),
+            heartbeat_limit,
         };
         let raft = Raft::new(config.node, Arc::new(settings), network, log, machine)
             .await

@@ -29,6 +29,7 @@ mod beside;
 mod commits;
 mod compat;
 mod config;
+mod congestion;
 mod consensus;
 mod copies;
 pub mod disk;

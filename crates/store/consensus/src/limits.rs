@@ -109,6 +109,16 @@ pub(crate) const LARGE_REQUEST_BYTES: usize = 16 << 10;
 /// The smallest frame that counts as part of a transfer. Heartbeats and probes are far smaller.
 pub(crate) const BULK_FRAME_BYTES: usize = 1 << 10;
 
+/// A message that needs so long to arrive shows a full link: more than the longest round trip, and
+/// less than a leader may be silent.
+pub(crate) const SLOW_MESSAGE: Duration = Duration::from_millis(400);
+
+/// How long a link then counts as full: a probe's period, and TCP's repeats of a lost packet.
+pub(crate) const CONGESTION_KEPT: Duration = Duration::from_secs(4);
+
+/// How long a heartbeat may take on a full link. At [`APPEND_STALL`], its connection would be given up.
+pub(crate) const CONGESTED_HEARTBEAT: Duration = Duration::from_millis(1_900);
+
 /// How often an open connection to a peer is probed, and how long the answer may take.
 pub const KEEPALIVE: Duration = Duration::from_secs(2);
 

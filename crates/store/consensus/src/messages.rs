@@ -304,6 +304,9 @@ pub(crate) struct LogReport {
     /// Whether entries or a snapshot are arriving. Members of 0.3.0 do not say.
     #[prost(bool, optional, tag = "102")]
     pub is_receiving: Option<bool>,
+    /// Whether they arrive slowly (`congestion`).
+    #[prost(bool, tag = "103")]
+    pub is_congested: bool,
 }
 
 /// What a leader answers to several proposals.

@@ -45,6 +45,7 @@ use pontoon_wire::internal::raft::v1::{Envelope, FileChunk, SnapshotFrame, snaps
 use prost::Message as _;
 use std::collections::VecDeque;
 use std::io::Read as _;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -53,6 +54,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 type RpcError = RPCError<TypeConfig>;
+type Answers<'a> = BoxStream<'a, Result<AppendResult, RpcError>>;
 type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
 /// Makes a [`Link`] for each peer.
@@ -62,6 +64,8 @@ pub(crate) struct Network {
     pub keys: Arc<OwnKeys>,
     pub purged: PurgePoint,
     pub outgoing: Outgoing,
+    /// How long a heartbeat may take, unless a link is full.
+    pub heartbeat_limit: Duration,
 }
 
 /// One peer, for one use.
@@ -71,6 +75,7 @@ pub(crate) struct Link {
     keys: Arc<OwnKeys>,
     purged: PurgePoint,
     outgoing: Outgoing,
+    heartbeat_limit: Duration,
     target: u64,
     address: String,
     lane: Lane,
@@ -83,6 +88,7 @@ impl Network {
             keys: self.keys.clone(),
             purged: self.purged.clone(),
             outgoing: self.outgoing.clone(),
+            heartbeat_limit: self.heartbeat_limit,
             target,
             address: node.addr.clone(),
             lane,
@@ -287,47 +293,15 @@ impl RaftNetworkV2<TypeConfig> for Link {
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult, RpcError>>, RpcError>>
+    ) -> BoxFuture<'s, Result<Answers<'s>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        async move {
-            let mut client = self.client(self.lane).await?;
-            let flight = Arc::new(Flight::default());
-            let (sent, peers, target) = (flight.clone(), self.peers.clone(), self.target);
-            let purged = (self.lane == Lane::Log).then(|| self.purged.clone());
-            let outbound = tokio_stream::StreamExt::map_while(input, move |request| {
-                let point = purged.as_ref();
-                if point.is_some_and(|purged| is_overtaken(purged, &request)) {
-                    sent.overtaken.store(true, Ordering::Relaxed);
-                    return None;
-                }
-                let (term, previous) = (request.vote.leader_id.term, request.prev_log_id);
-                let ticket = peers.followers.lock().send(term, target, previous);
-                sent.waiting.lock().push_back(Sent::new(&request, ticket));
-                Some(peers.envelope(target, messages::encode_append(&request)))
-            });
-            let answers = match tokio::time::timeout(APPEND_STALL, client.append(outbound)).await {
-                Err(_) => {
-                    self.peers.forget(self.target, self.lane);
-                    return Err(self.timeout(RPCTypes::AppendEntries, APPEND_STALL));
-                }
-                Ok(Err(status)) => return Err(self.failed(&status)),
-                Ok(Ok(answers)) => answers.into_inner(),
-            };
-            let link: &Self = self;
-            let results = stream::unfold(Some(answers), move |answers| {
-                let flight = flight.clone();
-                async move {
-                    let mut answers = answers?;
-                    let result = link.next_answer(&mut answers, &flight).await?;
-                    let rest = result.is_ok().then_some(answers);
-                    Some((result, rest))
-                }
-            });
-            Ok(results.boxed())
+        if self.lane == Lane::Control {
+            self.heartbeat(input).boxed()
+        } else {
+            self.appends(input).boxed()
         }
-        .boxed()
     }
 
     async fn vote(
@@ -391,6 +365,62 @@ impl RaftNetworkV2<TypeConfig> for Link {
 }
 
 impl Link {
+    /// Opens a stream of appends, and gives their answers.
+    async fn appends<S>(&self, input: S) -> Result<Answers<'_>, RpcError>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    {
+        let mut client = self.client(self.lane).await?;
+        let flight = Arc::new(Flight::default());
+        let (sent, peers, target) = (flight.clone(), self.peers.clone(), self.target);
+        let purged = (self.lane == Lane::Log).then(|| self.purged.clone());
+        let outbound = tokio_stream::StreamExt::map_while(input, move |request| {
+            let point = purged.as_ref();
+            if point.is_some_and(|purged| is_overtaken(purged, &request)) {
+                sent.overtaken.store(true, Ordering::Relaxed);
+                return None;
+            }
+            let (term, previous) = (request.vote.leader_id.term, request.prev_log_id);
+            let ticket = peers.followers.lock().send(term, target, previous);
+            sent.waiting.lock().push_back(Sent::new(&request, ticket));
+            Some(peers.envelope(target, messages::encode_append(&request)))
+        });
+        let answers = match tokio::time::timeout(APPEND_STALL, client.append(outbound)).await {
+            Err(_) => {
+                self.peers.forget(self.target, self.lane);
+                return Err(self.timeout(RPCTypes::AppendEntries, APPEND_STALL));
+            }
+            Ok(Err(status)) => return Err(self.failed(&status)),
+            Ok(Ok(answers)) => answers.into_inner(),
+        };
+        let results = stream::unfold(Some(answers), move |answers| {
+            let flight = flight.clone();
+            async move {
+                let mut answers = answers?;
+                let result = self.next_answer(&mut answers, &flight).await?;
+                let rest = result.is_ok().then_some(answers);
+                Some((result, rest))
+            }
+        });
+        Ok(results.boxed())
+    }
+
+    /// As [`Link::appends`], within the time of a heartbeat. On a full link, openraft ends it.
+    async fn heartbeat<S>(&self, input: S) -> Result<Answers<'_>, RpcError>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    {
+        let mut answered = pin!(async {
+            let answers: Vec<_> = self.appends(input).await?.collect().await;
+            Ok(stream::iter(answers).boxed())
+        });
+        match tokio::time::timeout(self.heartbeat_limit, &mut answered).await {
+            Ok(answers) => answers,
+            Err(_) if self.peers.congestion.is_anywhere() => answered.await,
+            Err(_) => Err(self.timeout(RPCTypes::AppendEntries, self.heartbeat_limit)),
+        }
+    }
+
     /// The next answer on an append stream; `None` at its end.
     async fn next_answer(
         &self,

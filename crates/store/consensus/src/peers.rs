@@ -1,8 +1,9 @@
 //! Connections to the other replicas.
 
 use crate::arrivals::Arrivals;
+use crate::congestion::Congestion;
 use crate::limits::{
-    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FIRST_CONNECT_TIMEOUT, KEEPALIVE,
+    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FIRST_CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT, KEEPALIVE,
     LARGE_REQUEST_BYTES, STREAM_WINDOW_BYTES,
 };
 use crate::rollback::{Floor, Followers};
@@ -34,6 +35,8 @@ pub(crate) struct Peers {
     pub followers: Mutex<Followers>,
     /// What they are sending to it.
     pub arrivals: Arrivals,
+    /// Whether a transfer fills a link.
+    pub congestion: Congestion,
     tls: Option<TlsParts>,
     dialer: Arc<dyn Dialer>,
     /// Raft's runtime. A connection that a caller opens must not depend on the caller's, which may be busy.
@@ -135,6 +138,7 @@ impl Peers {
             floor: Floor::default(),
             followers: Mutex::default(),
             arrivals: Arrivals::default(),
+            congestion: Congestion::default(),
             tls,
             dialer,
             runtime: Handle::try_current().ok(),
@@ -257,6 +261,7 @@ impl Peers {
                 (Some(line), None) => line.opening.clone(),
                 (_, failed) => {
                     let timeout = match failed {
+                        _ if self.congestion.is_anywhere() => HANDSHAKE_TIMEOUT,
                         Some((before, true)) => (2 * before).min(CONNECT_TIMEOUT),
                         _ => lane.first_timeout(),
                     };

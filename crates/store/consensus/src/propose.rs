@@ -370,6 +370,9 @@ impl Consensus {
         let report = report.map_err(|error| AskError::Lost(error.to_string()))?;
         self.peers.floor.note_report(report);
         self.peers.arrivals.note_report(report);
+        if report.is_congested {
+            self.peers.congestion.note_report();
+        }
         crate::compat::decode(body)
             .map_err(|error| AskError::Lost(error.to_string()))?
             .ok_or_else(|| AskError::Lost("the leader's answer is empty".into()))

@@ -52,7 +52,7 @@ pub async fn serve(
     let beside = service.beside.clone().unwrap_or_default();
     let peers = service.peers.clone();
     let watching = MapRequestLayer::new(move |request: http::Request<Body>| {
-        request.map(|body| peers.arrivals.watch(body))
+        request.map(|body| peers.congestion.watch(peers.arrivals.watch(body)))
     });
     let server = RaftServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)

@@ -288,6 +288,7 @@ impl Service {
             committed: Some(self.peers.floor.committed().max(applied)),
             last: self.last_log_id().filter(|_| may_lead).map(At::from),
             is_receiving: Some(is_receiving),
+            is_congested: self.peers.congestion.is_here(),
         }
     }
 

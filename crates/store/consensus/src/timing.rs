@@ -12,6 +12,7 @@ use crate::config::Tuning;
 use crate::consensus::Consensus;
 use crate::limits::{
     MAX_ROUND_TRIP, PROBE_DEADLINE, PROBE_PERIOD, RETRY_ELECTION, ROUND_TRIP_SAMPLES, START_PROBES,
+    TRANSFER_STALL,
 };
 use crate::messages::Request;
 use crate::peers::Lane;
@@ -104,7 +105,11 @@ fn part(of: Duration, world: &World) -> Duration {
 
 impl Consensus {
     fn limits(&self, tuning: &Tuning) -> Limits {
-        Limits::new(tuning, self.round_trips.longest())
+        let mut limits = Limits::new(tuning, self.round_trips.longest());
+        if self.peers.congestion.is_anywhere() {
+            limits.silence = limits.silence.max(TRANSFER_STALL);
+        }
+        limits
     }
 
     /// Sends heartbeats, unless a majority has not answered for too long. This member leads since
@@ -156,7 +161,8 @@ impl Consensus {
             None => later.saturating_sub(begun.elapsed()),
         };
         if !rest.is_zero() {
-            return (rest, false);
+            // Congestion may end before its longer patience does.
+            return (rest.min(PROBE_PERIOD), false);
         }
         let is_on = self.election_timer.load(Ordering::Relaxed);
         if is_on && self.agreement.diverged().is_none() && self.may_stand() {

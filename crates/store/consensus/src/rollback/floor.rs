@@ -93,7 +93,7 @@ mod tests {
         let report = |last| LogReport {
             committed: Some(at(2, 10)),
             last: Some(last),
-            is_receiving: None,
+            ..LogReport::default()
         };
         floor.note_report(report(at(2, 12)));
         floor.note_report(LogReport::default());
