@@ -137,3 +137,51 @@ fn a_full_server_is_restarted_replaced_and_emptied_within_its_memory() {
     assert_eq!(create(&servers, 2, 0, shapes[0]), None);
     groups.iter().for_each(Cgroup::assert_no_kill);
 }
+
+#[test]
+fn writes_to_objects_of_many_maps_take_turns_within_the_memory() {
+    let group = Cgroup::new(3, 512 << 20);
+    let mut servers = Servers::new();
+    group.install(&mut servers);
+    servers.start(1, &[]);
+    let kubectl = |line: &str, input: &str| {
+        let output = servers.call(1, client_program("kubectl"), line.split(' '), input);
+        group.assert_no_kill();
+        let _ = output.ok();
+    };
+    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let definition = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "trees.example.test"},
+        "spec": {
+            "group": "example.test", "scope": "Namespaced", "names": {"plural": "trees", "kind": "Tree"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+        },
+    });
+    kubectl("create -f -", &definition.to_string());
+    kubectl(
+        "wait --for=condition=Established crd/trees.example.test",
+        "",
+    );
+    kubectl("create namespace forest", "");
+    let all_at_once = |work: &(dyn Fn(usize) + Sync)| {
+        std::thread::scope(|scope| {
+            for number in 0..12 {
+                scope.spawn(move || work(number));
+            }
+        });
+    };
+    all_at_once(&|number| {
+        let (metadata, spec) = (
+            json!({"name": format!("t{number}")}),
+            vec![json!({"a": 1}); 80_000],
+        );
+        let tree = json!({"apiVersion": "example.test/v1", "kind": "Tree", "metadata": metadata, "spec": spec});
+        kubectl(
+            "create --raw /apis/example.test/v1/namespaces/forest/trees -f -",
+            &tree.to_string(),
+        );
+    });
+    all_at_once(&|number| kubectl(&format!("-n forest label tree t{number} a=b"), ""));
+    all_at_once(&|number| kubectl(&format!("-n forest get tree t{number}"), ""));
+    kubectl("delete namespace forest", "");
+}

@@ -15,6 +15,7 @@ mod ticket;
 mod visitor;
 
 pub(crate) use levels::nominal_seats;
+pub(crate) use memory::Memory;
 pub(crate) use pontoon_identity::places::{self, Holder, Place, Places};
 pub(crate) use ticket::{Ticket, aside, memory_of_json};
 pub(crate) use visitor::Visitor;
@@ -27,7 +28,6 @@ use crate::limits::{
 };
 use crate::metrics::{Open, refused};
 use budgets::Budgets;
-use memory::Memory;
 use pontoon_identity::Identity;
 use pontoon_identity::strangers::Strangers;
 use pontoon_world::World;
@@ -54,7 +54,7 @@ pub(crate) struct Gates {
     bodies: Budgets,
     decoded: Budgets,
     /// Unset where the size of the memory is not known.
-    memory: OnceLock<Memory>,
+    memory: OnceLock<Arc<Memory>>,
     lists: Budgets,
     backups: Arc<Semaphore>,
     seats: Arc<Seats>,
@@ -89,8 +89,8 @@ impl Gates {
         })
     }
 
-    pub(crate) fn limit_memory(&self, bytes: usize) {
-        self.memory.get_or_init(|| Memory::new(bytes));
+    pub(crate) fn limit_memory(&self, memory: Arc<Memory>) {
+        self.memory.get_or_init(|| memory);
     }
 
     /// Leave to serve a request.

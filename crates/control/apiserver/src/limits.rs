@@ -144,11 +144,14 @@ pub const BODIES_WAITING: usize = 256;
 /// A body that takes up to this much memory when decoded is worked on within a millisecond.
 pub const SMALL_DECODED_BYTES: usize = 256 << 10;
 
+/// A stored object up to this size is not weighed before a write. Most pods are smaller.
+pub(crate) const SMALL_STORED_BYTES: usize = 16 << 10;
+
 /// Memory of the larger decoded bodies of one team.
 pub const TEAM_DECODED_BYTES: usize = 128 << 20;
 
 /// The larger decoded bodies of all users take this part of a server's memory, as do the bodies of
-/// administrators. A write holds its object about five times.
+/// administrators and the stored objects of writes. A write holds its object about five times.
 pub(crate) const REQUESTS_MEMORY_SHARE: usize = 16;
 
 /// One decoded body may take this part, and is then worked on alone.

@@ -4,7 +4,7 @@ use crate::admit::Plugin;
 use crate::audit::AuditLog;
 use crate::authenticate::oidc::Oidc;
 use crate::authorize::Authorizer;
-use crate::gates::Gates;
+use crate::gates::{Gates, Memory};
 use crate::local_server::LocalServer;
 use crate::outbound::WebhookClient;
 use crate::planner::Planner;
@@ -192,7 +192,8 @@ impl ApiServer {
     /// Keeps large requests within a part of this much memory. Only the first call counts.
     #[doc(hidden)]
     pub fn limit_memory(&self, bytes: usize) {
-        self.gates.limit_memory(bytes);
+        let memory = (self.verbs.memory).get_or_init(|| Arc::new(Memory::new(bytes)));
+        self.gates.limit_memory(memory.clone());
     }
 
     /// Serves `pontoon.v1.Recovery` from this process and disk. Only the first call counts.

@@ -32,7 +32,8 @@ use crate::admit::{Admission, Plugin};
 use crate::authorize::Authorizer;
 use crate::error::{VerbError, bad_request};
 use crate::fanout::Fanout;
-use crate::limits::{FORECASTS, REVISION_WAIT};
+use crate::gates::{Memory, memory_of_json};
+use crate::limits::{FORECASTS, REVISION_WAIT, SMALL_DECODED_BYTES, SMALL_STORED_BYTES};
 use crate::planner::Planner;
 use crate::request::{Caller, FieldValidation, Freshness, Target, Verb, user_of};
 use crate::services::ServiceAddresses;
@@ -47,7 +48,7 @@ use pontoon_world::World;
 use repeat::Tag;
 use serde_json::Value;
 use std::sync::{Arc, OnceLock};
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 pub use apply::{Action, Applied, Folder, Planned};
 pub use delete::Deleted;
@@ -74,6 +75,8 @@ pub struct Verbs {
     pub(crate) usage: Arc<pontoon_node_service::Readings>,
     /// Set after the sessions of nodes exist, through which services are reached.
     pub(crate) webhooks: OnceLock<Arc<dyn Webhooks>>,
+    /// Unset where the size of the memory is not known.
+    pub(crate) memory: OnceLock<Arc<Memory>>,
     planner: Arc<dyn Planner>,
     /// Turns of [`Verbs::plan`]: a forecast takes a processor for as long as it lasts.
     forecasts: Semaphore,
@@ -114,6 +117,7 @@ impl Verbs {
             fanout,
             usage: Arc::default(),
             webhooks: OnceLock::new(),
+            memory: OnceLock::new(),
             planner,
             forecasts: Semaphore::new(FORECASTS),
             large_applies: Semaphore::new(1),
@@ -135,6 +139,24 @@ impl Verbs {
     /// The one way to write.
     pub(crate) fn writer(&self) -> Writer {
         Writer::new(self.replica.clone(), self.webhooks())
+    }
+
+    /// The turn of a write to these objects, which decodes them however small its request is.
+    async fn turn_to_write<'a>(
+        &self,
+        targets: impl IntoIterator<Item = &'a Target>,
+    ) -> Option<OwnedSemaphorePermit> {
+        let memory = self.memory.get()?;
+        let bytes: usize = {
+            let view = self.replica.view();
+            let stored = targets.into_iter().filter_map(|it| view.get(&it.key()));
+            let large = stored.filter(|it| it.json.len() > SMALL_STORED_BYTES);
+            large.map(|it| memory_of_json(&it.json)).sum()
+        };
+        if bytes <= SMALL_DECODED_BYTES {
+            return None;
+        }
+        Box::pin(memory.take_stored(bytes)).await
     }
 
     pub(crate) fn runner(&self) -> Runner {

@@ -6,25 +6,34 @@ use crate::error::VerbError;
 use crate::limits::{LARGEST_DECODED_BYTES_AT_LEAST, LARGEST_DECODED_SHARE, REQUESTS_MEMORY_SHARE};
 use tokio::sync::OwnedSemaphorePermit;
 
-pub(super) struct Memory {
+pub(crate) struct Memory {
     bytes: usize,
     bodies: Budgets,
     decoded: Budgets,
+    /// Apart from `decoded`, because a request holds that while it waits for this.
+    stored: Budgets,
 }
 
 impl Memory {
-    pub(super) fn new(bytes: usize) -> Self {
+    pub(crate) fn new(bytes: usize) -> Self {
         let share = (bytes / REQUESTS_MEMORY_SHARE).min(u32::MAX as usize);
         Self {
             bytes,
             bodies: Budgets::new(share),
             decoded: Budgets::new(share),
+            stored: Budgets::new(share),
         }
     }
 
     /// Waits until administrators may have so many more bytes of bodies.
     pub(super) async fn take_body(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         self.bodies.take(0, bytes).await
+    }
+
+    /// Waits until stored objects may be decoded into so much memory. None is too large: it must
+    /// remain possible to delete it.
+    pub(crate) async fn take_stored(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        self.stored.take(0, bytes).await
     }
 
     /// Waits until a body may be decoded into so much memory.

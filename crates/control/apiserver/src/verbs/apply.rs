@@ -154,6 +154,8 @@ impl Verbs {
             // be.
             self.replica.read().await?;
         }
+        let targets: Vec<&Target> = items.iter().map(|item| &item.target).collect();
+        let _turn = self.turn_to_write(targets).await;
         let work = self.apply_tagged(caller, &items, set, options, tag);
         let (applied, leftovers, revision) = match self.once(tag, work).await? {
             Outcome::Now(done) => done,

@@ -65,6 +65,7 @@ impl Verbs {
         let request = self.request(caller, Verb::Delete, tag, options.dry_run);
         let (now, writer) = (request.now, self.writer());
         let tag = tag.filter(|_| !options.dry_run);
+        let _turn = self.turn_to_write([target]).await;
         let work = writer.write(request, Start::Newest, |draft| {
             let current = draft.current(target)?;
             check_preconditions(draft.view, target, options, current.object)?;

@@ -143,6 +143,11 @@ impl Verbs {
         mut step: impl FnMut(&mut Draft<'_>) -> Result<Drafted, Stop> + Send,
     ) -> Result<Written, VerbError> {
         let (tag, writer) = (tag.filter(|_| !request.dry_run), self.writer());
+        // What starts from the local view is a creation.
+        let _turn = match start {
+            Start::Local => None,
+            Start::Newest => self.turn_to_write([target]).await,
+        };
         let done = match self
             .once(
                 tag,
