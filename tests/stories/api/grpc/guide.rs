@@ -139,10 +139,8 @@ fn four_clients_apply_list_and_watch_through_the_loss_of_their_server() {
     let clients = CLIENTS.map(|heading| Client::start(&servers, order, heading));
     for client in &clients {
         let revision = client.line("applied ");
-        for part in ["a", "b"] {
-            let listed = format!("listed {}-{part} ", client.name);
-            assert_eq!(client.line(&listed), revision, "{listed}");
-        }
+        let [a, b] = ["a", "b"].map(|part| client.line(&format!("listed {}-{part} ", client.name)));
+        assert!(a != b && b == revision, "{a} and {b} in {revision}");
     }
     create(&servers, leader, "before", 1);
     for client in &clients {
