@@ -279,7 +279,7 @@ fn given_up<'a>(
         let (pulse, connection) = (line.pulse.clone(), line.signed.clone());
         async move { pulse.position(connection).await }
     };
-    Box::pin(patience.runs_out(healthy, ask))
+    Box::pin(patience.runs_out(&line.pulse, healthy, ask))
 }
 
 /// What is told of a call that failed at last: that the last copy of it did nothing says nothing of an earlier one. What was refused for what

@@ -28,6 +28,9 @@ pub(crate) const PULSE_PERIOD: Duration = Duration::from_millis(250);
 /// and less than the half of [`ATTEMPT_PATIENCE`] after which a server is asked.
 pub(crate) const PULSE_HEARD_MILLISECONDS: u64 = 1_500;
 
+/// A server that sends more is in the middle of an answer. Its statuses alone are at most half of this.
+pub(crate) const PULSE_BYTES_PER_SECOND: u64 = 8 << 10;
+
 /// Longer deadlines are cut to a year. The clock and the `grpc-timeout` header panic on the longest.
 pub(crate) const LONGEST_DEADLINE: Duration = Duration::from_hours(365 * 24);
 

@@ -2,20 +2,27 @@
 //!
 //! A call that takes long asks its server for the cluster's status, on the same connection. A server
 //! that answers and is in a quorum keeps the call: it ends the call itself when no bytes move. Another
-//! copy would only cross the same narrow links again.
+//! copy would only cross the same narrow links again. So does a server whose bytes keep arriving,
+//! because the status may wait behind a large answer.
 
-use crate::limits::{PULSE_HEARD_MILLISECONDS, PULSE_PERIOD};
+use crate::limits::{PULSE_BYTES_PER_SECOND, PULSE_HEARD_MILLISECONDS, PULSE_PERIOD};
 use crate::sign_in::Signed;
 use pontoon_wire::internal::pontoon::v1::{
     Member, StatusRequest, StatusResponse, cluster_client::ClusterClient,
 };
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-/// What the server of one connection said last, and when.
+/// The signs of life of one connection's server.
 #[derive(Debug, Default)]
-pub(crate) struct Pulse(Mutex<Option<(Instant, Option<Position>)>>);
+pub(crate) struct Pulse {
+    /// What it said last, and when.
+    last: Mutex<Option<(Instant, Option<Position>)>>,
+    /// The bytes that it has sent. The count wraps.
+    received: AtomicUsize,
+}
 
 /// Where a server that is in a quorum stands in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,9 +42,13 @@ pub(crate) struct Patience {
 }
 
 impl Pulse {
+    pub(crate) fn note_received(&self, bytes: usize) {
+        self.received.fetch_add(bytes, Relaxed);
+    }
+
     /// `None` unless the server is in a quorum.
     pub(crate) async fn position(&self, connection: Signed) -> Option<Position> {
-        let mut last = self.0.lock().await;
+        let mut last = self.last.lock().await;
         if let Some((at, position)) = *last
             && at.elapsed() < PULSE_PERIOD
         {
@@ -73,17 +84,21 @@ impl Position {
 
 impl Patience {
     /// Ends when the server has shown no sign of health for too long. `healthy` is when it last did.
-    pub(crate) async fn runs_out<F, Fut>(self, healthy: &mut Option<Instant>, ask: F)
+    pub(crate) async fn runs_out<F, Fut>(self, pulse: &Pulse, healthy: &mut Option<Instant>, ask: F)
     where
         F: Fn() -> Fut,
         Fut: Future<Output = Option<Position>>,
     {
         let (pause, mut wait) = (self.silence / 2, self.silence / 2);
         loop {
+            let before = pulse.received.load(Relaxed);
             sleep(pause).await;
             let sign = Box::pin(timeout(wait, self.sign(&ask)));
             if sign.await.is_err() {
-                return;
+                let bytes = pulse.received.load(Relaxed).wrapping_sub(before) as u64;
+                if bytes <= PULSE_BYTES_PER_SECOND * (pause + wait).as_secs().max(1) {
+                    return;
+                }
             }
             *healthy = Some(Instant::now());
             // The question shares a narrow link with the call, and there is more to lose now.
@@ -164,10 +179,34 @@ mod tests {
                 position
             };
             let (began, mut healthy) = (Instant::now(), None);
-            let waiting = patience.runs_out(&mut healthy, ask);
+            let pulse = Pulse::default();
+            let waiting = patience.runs_out(&pulse, &mut healthy, ask);
             let is_kept = timeout(Duration::from_secs(301), waiting).await.is_err();
             assert_eq!(began.elapsed().as_secs(), seconds);
             assert_eq!(healthy.is_some(), is_kept);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_server_whose_status_waits_behind_a_large_answer_keeps_the_call() {
+        for (bytes_per_second, seconds) in [(40_000, 68), (2_000, 4)] {
+            let (pulse, began, mut healthy) = (Pulse::default(), Instant::now(), None);
+            let patience = Patience {
+                silence: Duration::from_secs(4),
+                leaves_laggard: true,
+            };
+            let sending = async {
+                for _ in 0..58 {
+                    sleep(Duration::from_secs(1)).await;
+                    pulse.note_received(bytes_per_second);
+                }
+                std::future::pending().await
+            };
+            tokio::select! {
+                () = patience.runs_out(&pulse, &mut healthy, std::future::pending) => {}
+                () = sending => {}
+            }
+            assert_eq!(began.elapsed().as_secs(), seconds);
         }
     }
 }

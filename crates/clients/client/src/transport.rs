@@ -35,6 +35,7 @@ use std::{
 };
 use tokio::time::timeout;
 use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio_util::io::InspectReader;
 use tonic::{
     Request,
     metadata::MetadataValue,
@@ -132,7 +133,8 @@ type Reached = Arc<RwLock<Option<Server>>>;
 impl Line {
     fn new(endpoint: &Endpoint, servers: &Arc<Servers>, number: u64) -> Self {
         let reached = Reached::default();
-        let connection = lazy(endpoint, servers, reached.clone());
+        let pulse = Arc::<Pulse>::default();
+        let connection = lazy(endpoint, servers, reached.clone(), pulse.clone());
         let signed = Signed::new(connection.clone(), Signer(servers.sign_in.clone()));
         Self {
             exchange: Arc::new(Exchange::new(signed.clone())),
@@ -140,7 +142,7 @@ impl Line {
             signed,
             generation: servers.sign_in.as_ref().map_or(0, |it| it.generation()),
             impersonates: Arc::default(),
-            pulse: Arc::default(),
+            pulse,
             number,
             reached,
         }
@@ -283,7 +285,12 @@ impl Transport {
     /// A connection of its own, that nothing else speaks on.
     #[must_use]
     pub fn separate(&self) -> Connection {
-        let connection = lazy(&self.0.endpoint, &self.0.servers, Reached::default());
+        let connection = lazy(
+            &self.0.endpoint,
+            &self.0.servers,
+            Reached::default(),
+            Arc::default(),
+        );
         bare(&self.0.endpoint, &self.0.servers, connection)
     }
 
@@ -348,13 +355,20 @@ fn bare(endpoint: &Endpoint, servers: &Servers, connection: Connection) -> Conne
     InterceptedService::new(endpoint.connect_with_connector_lazy(refusing), Trace)
 }
 
-fn lazy(endpoint: &Endpoint, servers: &Arc<Servers>, reached: Reached) -> Connection {
+fn lazy(
+    endpoint: &Endpoint,
+    servers: &Arc<Servers>,
+    reached: Reached,
+    pulse: Arc<Pulse>,
+) -> Connection {
     let servers = Arc::clone(servers);
     let channel = endpoint.connect_with_connector_lazy(tower::service_fn(move |_: Uri| {
         let (servers, reached) = (Arc::clone(&servers), Arc::clone(&reached));
+        let pulse = Arc::clone(&pulse);
         async move {
             let (stream, server) = servers.connect().await?;
             *reached.write() = Some(server);
+            let stream = InspectReader::new(stream, move |bytes| pulse.note_received(bytes.len()));
             Ok::<_, ConnectError>(TokioIo::new(stream))
         }
     }));
