@@ -162,7 +162,12 @@ mod tests {
         let bare = Signed::new(transport.channel(), Signer(None));
         assert!(who_am_i(bare).await.is_err());
 
-        let without_headers = lazy(&transport.0.endpoint, &transport.0.servers, Arc::default());
+        let without_headers = lazy(
+            &transport.0.endpoint,
+            &transport.0.servers,
+            Arc::default(),
+            Arc::default(),
+        );
         transport.0.current.write().signed = Signed::new(without_headers, Signer(None));
         let error = Client::new(&transport).kinds().await.unwrap_err();
         assert!(error.to_string().contains("ignores the request"), "{error}");
