@@ -1,21 +1,21 @@
-//! Narrow links between servers, and writes that need long on them.
+//! Narrow links to servers, and writes that need long on them.
 
 use pontoon_tests::Servers;
 use std::fs::File;
 use std::io::Read as _;
 
-/// Has what servers send to the port of their peers wait in one queue of 100 kB. `only` has further
-/// conditions of `tc-u32`, each with a space at its end.
-pub(crate) fn narrow(servers: &Servers, rate: &str, only: &str) {
+/// Packets to the port at which servers listen for each other.
+pub(crate) const TO_PEERS: &str = "match ip dport 6444 0xffff";
+
+/// Has the packets that meet these conditions of `tc-u32` wait in one queue of 100 kB.
+pub(crate) fn narrow(servers: &Servers, rate: &str, packets: &str) {
     let network = servers.namespace();
     network.run("ip", "link set lo mtu 1500 gso_max_segs 1");
     for line in [
         "qdisc add dev lo root handle 1: htb",
         &format!("class add dev lo parent 1: classid 1:1 htb rate {rate}"),
         "qdisc add dev lo parent 1:1 bfifo limit 100000",
-        &format!(
-            "filter add dev lo parent 1: protocol ip u32 {only}match ip dport 6444 0xffff flowid 1:1"
-        ),
+        &format!("filter add dev lo parent 1: protocol ip u32 {packets} flowid 1:1"),
     ] {
         network.run("tc", line);
     }

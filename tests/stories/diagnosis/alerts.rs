@@ -2,7 +2,7 @@
 
 use crate::cli::{Cli, Via};
 use crate::expect::{assert_has, until_has};
-use crate::links::{large_write, narrow, widen};
+use crate::links::{TO_PEERS, large_write, narrow, widen};
 use crate::membership::voters;
 use nix::sys::signal::Signal;
 use pontoon_fixtures::eventually;
@@ -106,7 +106,11 @@ fn a_cluster_that_commits_nothing_says_so_in_status_why_and_an_alert() {
     let leader = Via(&servers, servers.await_leader(1));
 
     // Only packets of 1,024 to 2,047 bytes wait, so heartbeats pass. The write needs over two minutes.
-    narrow(&servers, "100kbit", "match u16 0x400 0x400 at 2 ");
+    narrow(
+        &servers,
+        "100kbit",
+        &format!("{TO_PEERS} match u16 0x400 0x400 at 2"),
+    );
     std::thread::scope(|scope| {
         scope.spawn(|| leader.must(&large_write(&servers)));
         let status = eventually("the status is unhealthy", || {

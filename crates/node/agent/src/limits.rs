@@ -124,8 +124,9 @@ pub const TUNNELS_COUNT: usize = 512;
 /// Frames in flight in one tunnel; at 32 KiB each it is 512 KiB.
 pub const TUNNEL_FRAMES_COUNT: usize = 16;
 
-/// How long a tunnel that is over waits for its other side to have read everything.
-pub const TUNNEL_END_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a tunnel that is over waits for its other side to have read everything. Buffers hold a
+/// few megabytes, which pass in this time where many streams share 1 Mbit/s.
+pub const TUNNEL_END_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// How long a port-forward may take to connect.
 pub const FORWARD_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -262,6 +263,10 @@ pub(crate) const IMAGE_PIN_PERIOD: Duration = Duration::from_mins(10);
 
 /// How long an image may have one copy before that is a fault.
 pub(crate) const IMAGE_REPAIR_GRACE: Duration = Duration::from_mins(1);
+
+/// How long the last holder of a loaded image may take to answer. Each round trip of the handshake can
+/// wait behind another transfer.
+pub(crate) const IMAGE_LAST_HOLDER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a peer that has answered may take to begin an archive. Docker writes it to disk first.
 pub(crate) const IMAGE_EXPORT_START: Duration = Duration::from_mins(2);

@@ -3,7 +3,9 @@
 
 use super::retries::Retries;
 use super::{Holder, Sharing, answer, locate_loaded, parts, server};
-use crate::limits::{IMAGE_EXPORT_START, IMAGE_REPAIR_GRACE, IMAGE_REPAIR_PERIOD};
+use crate::limits::{
+    IMAGE_EXPORT_START, IMAGE_LAST_HOLDER_TIMEOUT, IMAGE_REPAIR_GRACE, IMAGE_REPAIR_PERIOD,
+};
 use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_runtime::Runtime;
 use pontoon_runtime::internal::sharing::{PEER_STALL, stalled, until_stalled};
@@ -13,6 +15,7 @@ use pontoon_wire::internal::node::v1 as wire;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
@@ -145,11 +148,15 @@ impl Sharing {
             digest: found.digest,
         };
         let mut failure = format!("no ready node sends the loaded image {name}");
-        for holder in found.holders {
+        let mut holders = found.holders.into_iter().peekable();
+        while let Some(holder) = holders.next() {
+            let patience = holders
+                .peek()
+                .map_or(IMAGE_LAST_HOLDER_TIMEOUT, |_| PEER_STALL);
             let Some(holder) = self.holder(holder) else {
                 continue;
             };
-            let copied = match Box::pin(holder.export()).await {
+            let copied = match Box::pin(holder.export(patience)).await {
                 Ok(archive) => into
                     .receive(&image, archive, conflict)
                     .await
@@ -167,8 +174,8 @@ impl Sharing {
 }
 
 impl Holder {
-    async fn export(&self) -> io::Result<ImageArchive> {
-        let answer = timeout(PEER_STALL, self.client().export(self.ticket.clone())).await;
+    async fn export(&self, patience: Duration) -> io::Result<ImageArchive> {
+        let answer = timeout(patience, self.client().export(self.ticket.clone())).await;
         let archive = until_stalled(parts(answer.map_err(|_| stalled())?)?, IMAGE_EXPORT_START);
         let mut done_bytes = 0;
         let archive = archive.map_ok(move |part| {
