@@ -254,6 +254,10 @@ pub const MEMBERSHIP_DEADLINE: Duration = Duration::from_secs(10);
 /// fraction of a second.
 pub const CAUGHT_UP_ENTRIES: u64 = 1_000;
 
+/// How far a learner may be behind in time: a few large entries need minutes on a narrow link, and
+/// writes would wait for them once it votes.
+pub(crate) const CAUGHT_UP_TIME: Duration = Duration::from_secs(2);
+
 /// How long ago a member may have been heard and count as there, in milliseconds: many heartbeats,
 /// and less than a person notices.
 pub const HEARD_RECENTLY: u64 = 2_000;

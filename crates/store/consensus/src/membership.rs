@@ -8,7 +8,9 @@ mod standing;
 mod transfer;
 
 use crate::consensus::Consensus;
-use crate::limits::{CAUGHT_UP_ENTRIES, HEARD_RECENTLY, MEMBERSHIP_DEADLINE, MEMBERSHIP_PERIOD};
+use crate::limits::{
+    CAUGHT_UP_ENTRIES, CAUGHT_UP_TIME, HEARD_RECENTLY, MEMBERSHIP_DEADLINE, MEMBERSHIP_PERIOD,
+};
 use crate::types::Raft;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::impls::BasicNode;
@@ -19,6 +21,7 @@ use pontoon_state::{Leadership, Progress, Replica as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 pub use standing::Standing;
 pub(crate) use standing::{answer as standing_of, observe, removed};
@@ -62,7 +65,8 @@ impl Consensus {
         Ok(())
     }
 
-    fn situation(&self) -> Situation {
+    /// A learner has caught up only with the log up to `needed`.
+    fn situation(&self, needed: u64) -> Situation {
         let metrics = self.raft.server_metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
@@ -79,6 +83,7 @@ impl Consensus {
         let near = |progress: &Progress| {
             progress.matched + CAUGHT_UP_ENTRIES >= last
                 && progress.matched > 0
+                && (progress.voter || progress.matched >= needed)
                 && progress
                     .heard_ms
                     .is_none_or(|heard| heard <= HEARD_RECENTLY)
@@ -132,9 +137,9 @@ impl Consensus {
     }
 
     /// Takes the next step, if there is one; says whether everything is as wished.
-    async fn pursue(&self) -> bool {
+    async fn pursue(&self, needed: u64) -> bool {
         let _turn = self.membership.lock().await;
-        let situation = self.situation();
+        let situation = self.situation(needed);
         let Some(step) = situation.next() else {
             return situation.is_settled();
         };
@@ -152,12 +157,19 @@ impl Consensus {
 
 /// Makes the membership what the records wish, while this replica leads. Ends with the replica.
 pub(crate) async fn drive(consensus: Weak<Consensus>, mut leadership: watch::Receiver<Leadership>) {
+    // Where the log ended a moment ago.
+    let mut recent: Option<(Instant, u64)> = None;
     while leadership.wait_for(|known| known.ready).await.is_ok() {
         let Some(replica) = consensus.upgrade() else {
             return;
         };
         let revision = replica.view().revision();
-        let settled = replica.pursue().await;
+        recent.take_if(|(at, _)| at.elapsed() > CAUGHT_UP_TIME);
+        let end = || (Instant::now(), replica.inspect().last_log.unwrap_or(0));
+        let (_, needed) = *recent.get_or_insert_with(end);
+        let settled = replica.pursue(needed).await;
+        // A member that is added next gets no credit for an older end.
+        recent.take_if(|_| settled);
         let feed = replica.feed.clone();
         drop(replica);
         tokio::time::sleep(MEMBERSHIP_PERIOD).await;

@@ -1,9 +1,12 @@
 //! Links on which one entry or snapshot needs longer than any answer or ping may take.
 
 use crate::members::{Members, brisk, commit, in_time, key, put, retry, snapshots_every};
+use crate::records::wish;
 use pontoon_consensus::internal::commit_fault;
 use pontoon_consensus::limits::PROPOSE_DEADLINE;
 use pontoon_consensus::{Consensus, Tuning};
+use pontoon_fixtures::until;
+use pontoon_state::records::Wish;
 use pontoon_state::{Outcome, ProposeError, Replica as _, RequestTag, Transaction};
 use pontoon_world::World;
 use std::fmt::Write as _;
@@ -147,5 +150,28 @@ async fn a_snapshot_that_needs_longer_than_a_ping_may_take_arrives() {
     members.start(behind).await;
     in_time(members.reached(behind, last)).await;
     assert!(members.installed_snapshot(behind));
+    members.agree_and_stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_joins_votes_only_when_it_has_a_few_large_entries() {
+    let mut members = Members::distant(&[1], brisk(), Duration::from_millis(2)).await;
+    members.leader().await;
+    for _ in 0..3 {
+        commit(members.at(1), large(700_000)).await;
+    }
+    let needed = members.at(1).inspect().last_log;
+    members.cuts.narrow(RATE);
+    members.add(2).await;
+    wish(&members, 1, 2, Wish::Voter).await;
+    let votes = async || {
+        members
+            .at(1)
+            .members()
+            .iter()
+            .any(|it| it.id == 2 && it.voter)
+    };
+    until("the new member votes", votes).await;
+    assert!(members.at(2).inspect().last_log >= needed);
     members.agree_and_stop().await;
 }
