@@ -157,8 +157,9 @@ async fn a_snapshot_that_needs_longer_than_a_ping_may_take_arrives() {
 async fn a_member_that_joins_votes_only_when_it_has_a_few_large_entries() {
     let mut members = Members::distant(&[1], brisk(), Duration::from_millis(2)).await;
     members.leader().await;
-    for _ in 0..3 {
-        commit(members.at(1), large(700_000)).await;
+    // They need more than one append.
+    for _ in 0..5 {
+        commit(members.at(1), large(1_000_000)).await;
     }
     let needed = members.at(1).inspect().last_log;
     members.cuts.narrow(RATE);
