@@ -51,8 +51,11 @@ pub const SYNC_PROBES: usize = 21;
 /// An SSD syncs several times faster.
 pub const SYNC_SLOW: Duration = Duration::from_millis(10);
 
-/// How long a unit may take to join. A server copies the whole state first.
+/// How long a unit that joins may make no progress. A server copies the whole state first.
 pub const SETUP_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Growth of its data directory that counts as progress. An idle server writes less in that time.
+pub(crate) const SETUP_PROGRESS_BYTES: u64 = 1 << 20;
 
 /// How long a server that has joined may take to listen. It reads its whole store first.
 pub const SERVER_START_TIMEOUT: Duration = Duration::from_secs(120);

@@ -2,6 +2,7 @@
 //! systemd units, start them and wait. Both can be run again after a failure.
 
 #[cfg(feature = "machine")]
+mod progress;
 mod units;
 
 use super::acme::FirstAuthority;

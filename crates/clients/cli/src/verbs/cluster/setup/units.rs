@@ -1,12 +1,13 @@
 //! What `cluster init` and `cluster join` do with the package's systemd units.
 
+use super::progress::Progress;
 use super::{InitArgs, JoinArgs, MachineArgs};
 use crate::verbs::cluster::acme;
 use crate::verbs::cluster::check::{Machine, Networks};
 use crate::{console::Console, error::CliError, exit};
 use crate::{globals::Globals, invocation::Invocation};
 use crate::{
-    limits::{SERVER_START_TIMEOUT, SETUP_PAUSE, SETUP_TIMEOUT},
+    limits::{SERVER_START_TIMEOUT, SETUP_PAUSE},
     session,
 };
 use pontoon_client::Selection;
@@ -363,10 +364,11 @@ impl Unit {
         if !self.systemctl(&["enable", "--now"])? {
             return Err(failed("cannot be started"));
         }
-        let began = Instant::now();
-        while !root.join(self.proof).exists() {
+        let proof = root.join(self.proof);
+        let mut progress = Progress::new(proof.with_file_name(""), Instant::now());
+        while !proof.exists() {
             tokio::time::sleep(SETUP_PAUSE).await;
-            if !self.systemctl(&["is-active"])? || began.elapsed() > SETUP_TIMEOUT {
+            if !self.systemctl(&["is-active"])? || progress.has_stalled(Instant::now()) {
                 // The next run starts it with the settings of that run.
                 self.systemctl(&["stop"])?;
                 return Err(failed("has not joined"));
