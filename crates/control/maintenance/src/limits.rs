@@ -21,7 +21,8 @@ pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) const PIECE_BYTES: usize = 1 << 20;
 /// For one piece of an upload, within the client's minute.
 pub(crate) const PIECE_TIMEOUT: Duration = Duration::from_secs(45);
-/// For a call with a release: 100 MB at 1.4 Mbit/s.
+/// How long a call with a release may send nothing. Buffers hold some megabytes of each delivery,
+/// and all deliveries may share 1 Mbit/s.
 pub(crate) const DELIVERY_TIMEOUT: Duration = Duration::from_secs(600);
 /// Machines that get the release at once. They share the leader's uplink.
 pub(crate) const DELIVERIES: usize = 8;

@@ -21,7 +21,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::AsyncReadExt as _;
+use tokio::sync::Notify;
 use tokio::time::timeout;
 use tonic::service::Routes;
 use tonic::{Code, Request, Response};
@@ -110,15 +112,18 @@ impl Updaters {
         } else {
             CALL_TIMEOUT
         };
-        let answer = match endpoint {
-            Endpoint::Server(id) => {
-                timeout(patience, Box::pin(self.call_server(*id, request))).await
-            }
-            Endpoint::Node(name) => {
-                timeout(patience, Box::pin(self.call_node(name, request))).await
+        let sent = Notify::new();
+        let call = async {
+            match endpoint {
+                Endpoint::Server(id) => Box::pin(self.call_server(*id, request)).await,
+                Endpoint::Node(name) => Box::pin(self.call_node(name, request, &sent)).await,
             }
         };
-        let answer = answer.unwrap_or_else(|_| Err(CallError::Unreachable("timed out".to_owned())));
+        let answer = tokio::select! {
+            biased;
+            answer = call => answer,
+            () = stall(&sent, patience) => Err(CallError::Unreachable("timed out".to_owned())),
+        };
         if let (Endpoint::Server(id), Err(CallError::Unreachable(_))) = (endpoint, &answer) {
             self.others.forget(*id);
         }
@@ -254,6 +259,7 @@ impl Updaters {
         &self,
         node: &str,
         request: UpdaterRequest,
+        sent: &Notify,
     ) -> Result<UpdaterAnswer, CallError> {
         let release = request.file.map(|it| self.releases.open(it)).transpose()?;
         let open = UpdaterTunnel {
@@ -274,6 +280,7 @@ impl Updaters {
                 if send.send(TunnelFrame { frame: Some(frame) }).await.is_err() || is_last {
                     break;
                 }
+                sent.notify_one();
             }
             io::Result::Ok(())
         };
@@ -324,6 +331,11 @@ impl From<tonic::Status> for CallError {
     }
 }
 
+/// Ends when nothing has been sent for `patience`.
+async fn stall(sent: &Notify, patience: Duration) {
+    while timeout(patience, sent.notified()).await.is_ok() {}
+}
+
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
@@ -341,4 +353,25 @@ pub(crate) fn endpoints(machine: &Machine) -> Vec<Endpoint> {
         .into_iter()
         .chain(node)
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_delivery_ends_only_when_it_stands_still() {
+        let (sent, begun) = (Notify::new(), tokio::time::Instant::now());
+        let frames = async {
+            for _ in 0..6 {
+                tokio::time::sleep(DELIVERY_TIMEOUT / 2).await;
+                sent.notify_one();
+            }
+        };
+        let stalled = async {
+            stall(&sent, DELIVERY_TIMEOUT).await;
+            begun.elapsed()
+        };
+        assert_eq!(tokio::join!(frames, stalled).1, DELIVERY_TIMEOUT * 4);
+    }
 }
