@@ -130,7 +130,7 @@ pub const BACKUP_NICENESS: i32 = 10;
 /// How often a job reports its progress, and the pause before a call is repeated.
 pub const BACKUP_REPORT_PERIOD: Duration = Duration::from_secs(1);
 
-/// One call for a file of a repository. It is longer than a server waits for the target.
+/// How long a call for a file of a repository may stand still. It is longer than a server waits for the target.
 pub const BACKUP_CALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// One call that does not wait for the target.

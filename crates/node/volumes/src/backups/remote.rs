@@ -19,7 +19,9 @@ use pontoon_wire::internal::node::v1::{
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
+use tokio_stream::{Stream, StreamExt as _};
 use tonic::{Code, Status};
 
 type Client = BackupsClient<Connection>;
@@ -120,7 +122,28 @@ async fn within<T>(
     call: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
     let outcome = timeout(limit, call).await;
-    outcome.unwrap_or_else(|_| Err(Status::unavailable("the server does not answer in time")))
+    outcome.unwrap_or_else(|_| Err(no_answer()))
+}
+
+fn no_answer() -> Status {
+    Status::unavailable("the server does not answer in time")
+}
+
+/// The parts as a stream, and a wait that ends when none has been taken for a call's time.
+fn upload<T>(parts: Vec<T>) -> (impl Stream<Item = T>, impl Future<Output = ()>) {
+    let taken = Arc::new(Notify::new());
+    let noticed = Arc::clone(&taken);
+    let parts = tokio_stream::iter(parts).map(move |part| {
+        taken.notify_one();
+        part
+    });
+    let stall = async move {
+        while timeout(BACKUP_CALL_TIMEOUT, noticed.notified())
+            .await
+            .is_ok()
+        {}
+    };
+    (parts, stall)
 }
 
 async fn repeat<T, F: Future<Output = Result<T, Status>>>(
@@ -207,8 +230,12 @@ impl Store for Remote {
                 data: contents.split_to(contents.len().min(BACKUP_MESSAGE_BYTES)),
             });
         }
-        self.patiently(BACKUP_CALL_TIMEOUT, move |mut client| async move {
-            client.write(tokio_stream::iter(parts)).await.map(drop)
+        self.patiently(Duration::MAX, move |mut client| async move {
+            let (parts, stall) = upload(parts);
+            tokio::select! {
+                answer = client.write(parts) => answer.map(drop),
+                () = stall => Err(no_answer()),
+            }
         })
     }
 
@@ -221,6 +248,21 @@ impl Store for Remote {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_upload_ends_only_when_it_stands_still() {
+        let ((mut parts, stall), began) = (upload(vec![(); 6]), Instant::now());
+        let link = async {
+            while parts.next().await.is_some() {
+                sleep(BACKUP_CALL_TIMEOUT / 2).await;
+            }
+        };
+        let stalled = async {
+            stall.await;
+            began.elapsed()
+        };
+        assert_eq!(tokio::join!(link, stalled).1, BACKUP_CALL_TIMEOUT * 7 / 2);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn a_call_outlasts_fifteen_bad_minutes_but_no_final_error() {
