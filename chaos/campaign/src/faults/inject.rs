@@ -346,11 +346,12 @@ fn storm(cluster: &mut Cluster, order: &[usize], leader: Option<usize>) -> Resul
     let before = installed(cluster);
     let mut written = 0;
     let mut done = false;
-    for _ in 0..STORMS {
+    for round in 0..STORMS {
         for other in &others {
             cluster.machines.switch().set_both(number, *other, CUT);
         }
-        written += cluster.burst(by, 2 * SNAPSHOT_ENTRIES + SNAPSHOT_ENTRIES / 2)?;
+        // Writes at the same time share an entry, the more the slower the machine is.
+        written += cluster.burst(by, (2 * SNAPSHOT_ENTRIES + SNAPSHOT_ENTRIES / 2) << round)?;
         cluster.machines.switch().heal();
         let since = Instant::now();
         let mut caught_up = false;
