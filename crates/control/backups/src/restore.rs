@@ -33,7 +33,6 @@ mod write;
 
 pub(crate) use lineage::hide_foreign;
 pub(crate) use lost_node::{advice, is_lost, sign_of_life};
-pub(crate) use objects::cancel_deletion;
 pub(crate) use pass::Pass;
 pub(crate) use request::{begin, cancel};
 pub(crate) use step::Step;

@@ -16,6 +16,7 @@ mod credentials;
 pub(crate) mod difference;
 mod lineage;
 mod past;
+pub(crate) mod pending;
 pub(crate) mod relations;
 mod revive;
 pub(crate) mod runs;

@@ -42,6 +42,7 @@ pub mod trial {
 
 pub use crate::admission::client_events::is_altered_event;
 pub use crate::admission::pod_security::allows_host_ports;
+pub use crate::history::pending::cancel_deletion;
 pub use crate::history::runs::{latest_runs, runs_since};
 pub use crate::history::{difference::Difference, kind_name, relations::relations};
 pub use crate::labels::{has_label, label};

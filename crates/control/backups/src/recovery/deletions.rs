@@ -2,10 +2,10 @@
 //! a restored cluster would finish it, and a StatefulSet would get empty volumes. Pure.
 
 use crate::claims;
-use crate::restore::{cancel_deletion, own_volume};
+use crate::restore::own_volume;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use pontoon_objects::Catalogue;
-use pontoon_objects::internal::restored;
+use pontoon_objects::internal::{cancel_deletion, restored};
 use pontoon_objects::json::namespace_key;
 use pontoon_state::{Key, Object, Owner, View, Write};
 use pontoon_types::internal::suggest;

@@ -9,7 +9,7 @@ use k8s_openapi::api::rbac::v1::RoleBinding;
 use pontoon_api::claim::{self, address_claim, port_claim};
 use pontoon_api::{Resource as _, volume};
 use pontoon_objects::Catalogue;
-use pontoon_objects::internal::members::remove_at;
+use pontoon_objects::internal::{cancel_deletion, members::remove_at};
 use pontoon_objects::traffic::ports;
 use pontoon_state::{Key, Object, View};
 use serde::Deserialize as _;
@@ -99,21 +99,6 @@ pub(super) fn renew(
         _ => {}
     }
     notes
-}
-
-/// Removes the marks that a deletion has left on an object.
-pub(crate) fn cancel_deletion(object: &mut Value) {
-    if object["metadata"]["deletionTimestamp"].is_null() {
-        return;
-    }
-    remove_at(
-        object,
-        "/metadata",
-        &["deletionTimestamp", "deletionGracePeriodSeconds"],
-    );
-    if let Some(Value::Array(all)) = object.pointer_mut("/metadata/finalizers") {
-        all.retain(|it| !matches!(it.as_str(), Some("foregroundDeletion" | "orphan")));
-    }
 }
 
 /// Only a custom resource keeps its status, which may be its operator's only record.

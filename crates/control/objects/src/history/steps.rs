@@ -1,6 +1,7 @@
 //! What an undo does to each object. It decides on one view, and writes nothing.
 
 use super::cascade::is_derived;
+use super::pending::can_be_cancelled;
 use super::revive::{reason_to_stay_gone, stays_as_it_is};
 use super::subjects::{Later, Subject, Undo};
 use super::{Sees, type_name};
@@ -285,6 +286,11 @@ fn take_back_deletion(step: &mut Step, view: &View, before: &Object, present: Op
     if let Some(why) = reason_to_stay_gone(before) {
         return step.keep(why);
     }
+    if present.is_some_and(|it| it.meta.uid == before.meta.uid && can_be_cancelled(view, it)) {
+        step.deed = Deed::Change;
+        let note = "its deletion is cancelled, and it keeps its data";
+        return step.notes.push(note.to_owned());
+    }
     step.deed = Deed::Create;
     let key = &before.key;
     let definition = Key::new(DEFINITIONS, "", &key.resource);
@@ -323,6 +329,8 @@ fn take_back_deletion(step: &mut Step, view: &View, before: &Object, present: Op
 
 fn take_back_change(step: &mut Step, subject: &Subject, before: &Object, present: Option<&Object>) {
     match present {
+        // The change has cancelled a deletion.
+        _ if before.meta.deleting => take_back_creation(step, present),
         Some(present) if !present.meta.deleting => {
             let is_sealed = matches!(&*step.key.resource, ConfigMap::RESOURCE | Secret::RESOURCE)
                 && present.value().is_ok_and(|now| {

@@ -1,5 +1,6 @@
 //! The steps of an undo as writes of a [`Draft`].
 
+use super::pending::cancel_deletion;
 use super::revive::{named_owner, revive};
 use super::{Deed, Step, Undo};
 use crate::json::{encoded, meta_text};
@@ -66,12 +67,15 @@ impl<'a> Reversal<'a> {
             first_due: steps.iter().find(|it| it.is_due()).map(|it| it.key.clone()),
         };
         for step in steps.iter().filter(|step| step.deed != Deed::Keep) {
-            let object = reversal.object(view, step)?.value()?;
+            let stored = reversal.object(view, step)?;
+            let object = stored.value()?;
             let target = reversal.target(view, &step.key, &object)?;
             let verbs: &[Verb] = match step.deed {
                 Deed::Create => &[Verb::Create],
                 Deed::Delete => &[Verb::Delete],
                 Deed::Replace => &[Verb::Delete, Verb::Create],
+                // As if its deletion had ended.
+                Deed::Change if stored.meta.deleting => &[Verb::Create],
                 // The right to change depends on the fields, and is checked with them.
                 Deed::Change | Deed::Keep => &[],
             };
@@ -113,7 +117,8 @@ impl<'a> Reversal<'a> {
     /// 500 when an old object cannot be read.
     pub fn preview(&self, view: &View, step: &Step) -> Result<Outcome, VerbError> {
         let before = self.undo.subjects[&step.key].before.as_ref();
-        let Some(before) = before.filter(|_| step.deed != Deed::Keep) else {
+        let Some(before) = before.filter(|_| !matches!(step.deed, Deed::Keep | Deed::Delete))
+        else {
             return Ok(Outcome::default());
         };
         // Which addresses are free for a service is known only when its turn has come.
@@ -150,6 +155,15 @@ impl<'a> Reversal<'a> {
         let target = self.target(view, &step.key, &value)?;
         match step.deed {
             Deed::Create => self.create(draft, &target, &value),
+            Deed::Change if object.meta.deleting => {
+                let current = draft.current(&target)?;
+                let mut kept = current.value.clone();
+                cancel_deletion(&mut kept);
+                Ok(Outcome {
+                    object: Some(draft.amend(&target, &current, kept)?.object),
+                    ..Outcome::default()
+                })
+            }
             Deed::Change => self.change(draft, &target),
             Deed::Delete | Deed::Replace | Deed::Keep => {
                 let options = Options {

@@ -335,6 +335,39 @@ async fn a_namespace_comes_back_with_its_objects_once_it_is_gone() {
 }
 
 #[tokio::test]
+async fn the_deletion_of_a_claim_is_cancelled_while_a_pod_holds_it_that_stays() {
+    let stage = Stage::new().await;
+    let key = ["persistentvolumeclaims", "default", "data"];
+    let is_deleted = || stage.object(key)["metadata"]["deletionTimestamp"].is_string();
+    let spec = json!({
+        "nodeName": "n", "containers": [{"name": "c", "image": "i"}],
+        "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}],
+    });
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec});
+    stage.apply(&[claim("data"), pod]).await;
+    let uid = stage.object(key)["metadata"]["uid"].take();
+    let path = "/api/v1/namespaces/default/persistentvolumeclaims/data";
+    let deletion = stage.delete(path).await;
+    stage.grant("default", &["get", "list"], &[key[0]]).await;
+    let refused = stage.undo_as(robot(), deletion).await.unwrap_err();
+    assert_eq!(refused.code(), Code::PermissionDenied, "{refused}");
+
+    let undone = stage.undo(deletion).await;
+    assert!(said(&undone, "data").contains("deletion is cancelled"));
+    assert!(!is_deleted() && stage.object(key)["metadata"]["uid"] == uid);
+    assert_eq!(stage.try_undo(deletion).await.revision, 0);
+    stage.undo(undone.revision).await;
+    assert!(is_deleted());
+
+    let gone = json!([{"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "uid": "u", "controller": true}]);
+    stage.control(["pods", "default", "db"], |pod| {
+        pod["metadata"]["ownerReferences"] = gone;
+    });
+    let waiting = stage.try_undo(deletion).await;
+    assert_eq!((waiting.revision, waiting.awaited.len()), (0, 1));
+}
+
+#[tokio::test]
 async fn a_namespace_is_not_taken_back_with_what_others_put_into_it() {
     let stage = Stage::new().await;
     let revision = stage.apply(&[namespace("shop")]).await;
