@@ -41,7 +41,7 @@ pub fn owner(view: &View, volume: &PersistentVolume) -> Option<Key> {
         .then_some(key)
 }
 
-/// When the claim went, if the volume is only kept and may be given up for its room.
+/// When the claim went, if the volume is only kept, and may be given up for a full disk.
 #[must_use]
 pub fn kept_since(view: &View, volume: &PersistentVolume) -> Option<Timestamp> {
     let status = volume.status.as_ref()?;
@@ -74,8 +74,7 @@ pub fn space_of(node: &Object) -> Option<i64> {
     Some(capacity.get(SPACE)?.0.parse::<Quantity>().ok()?.units())
 }
 
-/// What the stored volumes leave of [`space_of`] a node. Kept data counts only on the secondaries
-/// of a replicated volume, which cannot give it up.
+/// What the stored volumes leave of [`space_of`] a node. Kept data counts like any other.
 #[must_use]
 pub fn left_on(view: &View, node: &str) -> Option<i64> {
     let space = space_of(view.get(&Key::of::<Node>("", node))?)?;
@@ -83,7 +82,6 @@ pub fn left_on(view: &View, node: &str) -> Option<i64> {
     let sizes = volumes
         .filter_map(|volume| volume.decode::<PersistentVolume>().ok())
         .filter(|it| local::is_local(it) && replication::enforces_size(it))
-        .filter(|it| kept_since(view, it).is_none())
         .map(|it| reserved(view, &it));
     let secondaries = ReplicatedVolume::on_node(view, node)
         .into_iter()

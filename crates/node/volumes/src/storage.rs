@@ -139,7 +139,7 @@ impl Storage {
         self.trash.emptied().await;
     }
 
-    /// If the disk is low, asks a server to delete the kept data of deleted PVCs, oldest first.
+    /// If the disk is full, asks a server to delete the kept data of deleted PVCs, oldest first.
     pub async fn give_up_kept(&self) {
         self.provisioner.free_space(0).await;
     }

@@ -7,16 +7,12 @@ use super::plan::{Item, Plan};
 use super::request::Restorer;
 use super::{lineage, owners};
 use crate::Error;
-use crate::error::readable;
 use crate::records::{Outcome, Series};
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
-use pontoon_api::volume::{self, local};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use pontoon_objects::start_order::workload_key;
-use pontoon_objects::volumes::{has_parameter, kept_since, left_on};
+use pontoon_state::Object;
 use pontoon_state::records::Record as _;
-use pontoon_state::{Object, View};
 use pontoon_wire::internal::pontoon::v1 as wire;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Restorer<'_> {
@@ -90,30 +86,9 @@ fn outdated_copy(contents: &Contents, item: &Item) -> Option<String> {
     })
 }
 
-/// Ties the volumes of an examined plan to their nodes, unless one of those would have to delete the
-/// kept data of deleted PVCs for them.
-pub(crate) fn pin_volumes(view: &View, plan: &mut Plan) -> Result<(), Error> {
-    let mut needs = BTreeMap::<String, i64>::new();
-    for item in &mut plan.items {
-        let bytes = item.needed_bytes();
-        if let Some(restore) = &mut item.restore {
-            restore.wished_node.clone_from(&restore.planned_node);
-            let sum = needs.entry(restore.planned_node.clone()).or_default();
-            *sum = sum.saturating_add(bytes);
-        }
+/// Ties the volumes of an examined plan to their nodes.
+pub(crate) fn pin_volumes(plan: &mut Plan) {
+    for restore in plan.items.iter_mut().filter_map(|it| it.restore.as_mut()) {
+        restore.wished_node.clone_from(&restore.planned_node);
     }
-    for (node, bytes) in needs {
-        let needed = view
-            .labelled(volume::VOLUMES, None, local::NODE, &node)
-            .filter_map(|it| readable(it.content::<PersistentVolume>()))
-            .filter(|it| has_parameter(it, local::ENFORCE_SIZE) && kept_since(view, it).is_some())
-            .map(|it| volume::capacity(&it).units())
-            .fold(bytes, i64::saturating_add);
-        if left_on(view, &node).is_some_and(|left| needed > left) {
-            return Err(Error::Refused(format!(
-                "node {node} lacks the disk space beside the kept data of deleted PVCs: add disk space, or delete Released volumes (`pontoon get pv`)"
-            )));
-        }
-    }
-    Ok(())
 }

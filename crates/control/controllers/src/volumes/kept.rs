@@ -1,7 +1,7 @@
 //! The data of a deleted claim is kept for a day, in a volume that is `Released`.
 //!
 //! The transaction that lets the claim go marks the volume's status. A volume without that mark
-//! never expires. Its node may ask for the room sooner.
+//! never expires. Its node gives it up sooner only when its disk is full.
 
 use super::{Claim, Volume, annotate, provision};
 use crate::controller::{EventType, Intent, Plan, PlanError};
@@ -42,7 +42,7 @@ fn is_ephemeral(claim: &Claim) -> bool {
 pub(super) fn message(since: Timestamp) -> String {
     let until = since.checked_add(SignedDuration::from_secs(DELETED_DATA_KEPT_SECONDS));
     format!(
-        "its PVC was deleted; the data stays until {}, unless the node needs the disk space",
+        "its PVC was deleted; the data stays until {}, unless the node's disk is full",
         timestamp(until.unwrap_or(Timestamp::MAX))
     )
 }

@@ -1,8 +1,7 @@
 //! How much of a node's disk is left for new local volumes.
 //!
 //! A node reports what its volumes may reserve in all. That figure does not change when it makes a
-//! volume, so the cluster subtracts the volumes, and the claims that are about to get one. Kept
-//! data of deleted claims is not subtracted, because the node gives it up for a new volume.
+//! volume, so the cluster subtracts the volumes, and the claims that are about to get one.
 //!
 //! Few placements fail here. So a placement is checked afterwards, and a pod that does not fit is
 //! placed again without all nodes that lack the room.
@@ -156,7 +155,7 @@ impl Shortage {
         let wanted = Quantity::from_bytes(self.wanted);
         let free = Quantity::from_bytes(self.most_free >> 20 << 20);
         let refusal = format!(
-            "node(s) did not have enough free storage (the PVCs reserve {wanted}, and at most {free} is free; ask for less, or use the class {DIRECTORY_CLASS}, which reserves nothing)"
+            "node(s) did not have enough free storage (the PVCs reserve {wanted}, and at most {free} is free; ask for less, delete Released volumes, or use the class {DIRECTORY_CLASS}, which reserves nothing)"
         );
         slots::elsewhere(&self.nodes, &refusal)
     }

@@ -273,15 +273,10 @@ fn claims_that_are_placed_at_once_share_the_disk_and_the_last_is_told_the_figure
 }
 
 #[test]
-fn a_volume_takes_room_unless_it_is_only_kept() {
-    let mut missing = kept(1);
-    missing["status"]["reason"] = Value::Null;
-    for (volume, placed) in [(kept(1), 2), (missing, 1)] {
-        assert_eq!(
-            selected(&small_disks(&["x", "y"], [volume])).0.len(),
-            placed
-        );
-    }
+fn kept_data_takes_room() {
+    let (nodes, refusals) = selected(&small_disks(&["x", "y"], [kept(1)]));
+    assert_eq!(nodes, ["b"]);
+    assert!(refusals.last().unwrap().contains("delete Released volumes"));
 }
 
 #[test]

@@ -253,7 +253,11 @@ fn needs(view: &View, avoid: &[String], moving: &Move, earlier: &[Move]) -> Vec<
     let mut needs = vec![
         nodes_that(view, stays, "node(s) are drained"),
         nodes_that(view, keeps, "node(s) keep no local volumes"),
-        nodes_that(view, has_room, "node(s) did not have enough free storage"),
+        nodes_that(
+            view,
+            has_room,
+            "node(s) did not have enough free storage (Released volumes count)",
+        ),
     ];
     for part in &moving.parts {
         let class = find_readable::<PersistentVolume>(view, "", &part.source)

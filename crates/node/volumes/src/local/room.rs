@@ -24,7 +24,7 @@ pub(crate) struct Room {
     thresholds: Thresholds,
     /// Held from a look at the free space until it is taken.
     turn: Mutex<()>,
-    /// Who gives up kept volumes for a reservation that does not fit.
+    /// Who removes unused images for a reservation that does not fit.
     pub(crate) helper: OnceLock<mpsc::Sender<Want>>,
     staging: Mutex<Vec<Weak<dyn Staging>>>,
 }
@@ -107,7 +107,14 @@ impl Room {
         left.saturating_add(bytes).saturating_sub(free)
     }
 
-    /// Has kept volumes given up if that is needed, and tells whether so many bytes fit then.
+    /// The bytes by which the disk would be below its eviction threshold if no backup ran.
+    pub(crate) fn shortfall(&self) -> u64 {
+        // A third of what volumes leave lies above the threshold.
+        self.lack_without_staging(0)
+            .saturating_sub(self.levels().1 / 3)
+    }
+
+    /// Has unused images removed if that is needed, and tells whether so many bytes fit then.
     pub(super) fn make(&self, bytes: u64) -> io::Result<()> {
         if self.lack(bytes) > 0
             && let Some(helper) = self.helper.get()
@@ -120,7 +127,7 @@ impl Room {
         self.check(bytes)
     }
 
-    /// Fills the holes of a file, only from space that is free: no kept volume goes for it.
+    /// Fills the holes of a file, only from space that is free: no image goes for it.
     pub(super) fn refill(&self, file: &File) -> io::Result<()> {
         can_reserve(file)?;
         let (_turn, before) = (self.turn.lock(), file.metadata()?);

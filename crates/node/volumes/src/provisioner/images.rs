@@ -1,8 +1,8 @@
-//! Unused container images count as free disk space, and go before any kept data.
+//! Unused container images and the staging of backups count as free disk space. Kept data does not.
 
 use super::Provisioner;
 use super::keeper::listed;
-use crate::limits::IMAGE_REMOVAL_WAIT;
+use crate::limits::{IMAGE_REMOVAL_WAIT, STAGING_RECALL_WAIT, VOLUME_GONE_POLL};
 use crate::ports::ImageCache;
 use pontoon_csi::local::TOPIC;
 use std::sync::Arc;
@@ -17,7 +17,8 @@ impl Provisioner {
             return;
         }
         let would_fit = wanted > 0 && self.unused_image_bytes() >= lack;
-        if (would_fit || self.has_kept_data())
+        let is_full = wanted == 0 && room.shortfall() > 0;
+        if (would_fit || (is_full && self.has_kept_data()))
             && let Some(images) = self.image_cache()
         {
             let is_low = || room.lack(wanted) > 0;
@@ -27,7 +28,24 @@ impl Provisioner {
                 return;
             }
         }
-        self.give_up_kept(wanted).await;
+        self.recall_staging(wanted).await;
+        if is_full {
+            self.give_up_kept().await;
+        }
+    }
+
+    /// Ends the backups that hold the missing space. A reservation that cannot fit ends none.
+    async fn recall_staging(&self, wanted: u64) {
+        let room = &self.volumes.room;
+        let rest = room.lack_without_staging(wanted);
+        if room.lack(wanted) > 0 && (wanted == 0 || rest == 0) && room.recall_staging() {
+            let freed = async {
+                while room.lack(wanted) > rest {
+                    tokio::time::sleep(VOLUME_GONE_POLL).await;
+                }
+            };
+            drop(timeout(STAGING_RECALL_WAIT, freed).await);
+        }
     }
 
     pub(super) fn unused_image_bytes(&self) -> u64 {

@@ -1,12 +1,11 @@
-//! Gives up the kept data of deleted claims when the disk needs its room.
+//! Gives up the kept data of deleted claims as the last resort of a full disk.
 //!
 //! The node only asks. A server deletes the PersistentVolume if no claim has taken it back, and
 //! the order for that deletes the data. No volume goes for space that a backup has staged in.
 
 use super::Provisioner;
 use super::keeper::listed;
-use crate::limits::{STAGING_RECALL_WAIT, VOLUME_GONE_POLL, VOLUME_NOTE_WAIT};
-use crate::local::room::shown;
+use crate::limits::{VOLUME_GONE_POLL, VOLUME_NOTE_WAIT};
 use pontoon_csi::local::{Entry, Note, TOPIC};
 
 /// Whether an entry of a topic is the kept data of a deleted PVC. Only a server can give that up,
@@ -17,39 +16,25 @@ pub fn is_kept_volume(topic: &str, json: &str) -> bool {
 }
 
 impl Provisioner {
-    /// Makes room for a reservation of `wanted` bytes, or with none for the node itself.
-    pub(crate) async fn give_up_kept(&self, wanted: u64) {
+    /// Frees what the disk lacks before pods are evicted. No reservation is a reason for it.
+    pub(super) async fn give_up_kept(&self) {
         let volumes = &self.volumes;
-        if volumes.room.lack(wanted) == 0 {
+        let lack = volumes.room.shortfall();
+        if lack == 0 {
             return;
         }
-        let lack = volumes.room.lack_without_staging(wanted);
         let listed = listed(&self.servers.follow(TOPIC).borrow());
         let kept = listed.into_iter();
         let kept: Vec<_> = kept
             .filter_map(|(name, entry)| Some((entry.kept_since?, name)))
             .collect();
         let chosen = volumes.run(move |it| Ok(choose(kept, lack, |name| it.taken_by(name))));
-        let (names, is_enough) = chosen.await.unwrap_or_default();
-        let why = match wanted {
-            0 => "its disk is almost full".to_owned(),
-            _ if is_enough => format!("a volume must reserve {}", shown(wanted)),
-            _ => return,
-        };
-        // Only now: a reservation that cannot fit must end no backup.
-        if volumes.room.recall_staging() {
-            let freed = async {
-                while volumes.room.lack(wanted) > lack {
-                    tokio::time::sleep(VOLUME_GONE_POLL).await;
-                }
-            };
-            drop(tokio::time::timeout(STAGING_RECALL_WAIT, freed).await);
-        }
+        let names = chosen.await.unwrap_or_default();
         let mut going = Vec::new();
         for name in names {
             let note = Note::GiveUp {
                 name: name.clone(),
-                why: why.clone(),
+                why: "its disk is almost full".to_owned(),
             };
             match self.tell(&note).await {
                 Ok(true) => going.push(name),
@@ -67,12 +52,8 @@ impl Provisioner {
     }
 }
 
-/// The oldest volumes that free `lack` bytes, and whether they do.
-fn choose(
-    mut kept: Vec<(i64, String)>,
-    mut lack: u64,
-    size: impl Fn(&str) -> u64,
-) -> (Vec<String>, bool) {
+/// The oldest volumes that free `lack` bytes, or all.
+fn choose(mut kept: Vec<(i64, String)>, mut lack: u64, size: impl Fn(&str) -> u64) -> Vec<String> {
     kept.sort();
     let mut names = Vec::new();
     for (_, name) in kept {
@@ -81,7 +62,7 @@ fn choose(
             names.push(name);
         }
     }
-    (names, lack == 0)
+    names
 }
 
 #[cfg(test)]
@@ -91,11 +72,8 @@ mod tests {
     #[test]
     fn the_oldest_go_first_and_no_more_than_are_needed() {
         let kept = || vec![(3, "a".to_owned()), (1, "c".into()), (2, "b".into())];
-        assert_eq!(
-            choose(kept(), 11, |_| 10),
-            (vec!["c".into(), "b".into()], true)
-        );
-        assert_eq!(choose(kept(), 0, |_| 10), (Vec::new(), true));
-        assert!(!choose(kept(), 31, |_| 10).1);
+        assert_eq!(choose(kept(), 11, |_| 10), ["c", "b"]);
+        assert!(choose(kept(), 0, |_| 10).is_empty());
+        assert_eq!(choose(kept(), 31, |_| 10), ["c", "b", "a"]);
     }
 }

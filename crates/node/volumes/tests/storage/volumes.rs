@@ -65,8 +65,11 @@ async fn a_full_volume_takes_more_after_it_has_grown() {
 }
 
 #[tokio::test]
-async fn a_low_disk_asks_to_give_up_kept_data_oldest_first_and_deletes_none_itself() {
-    for (free, asked) in [("1Mi", vec![]), ("99%", vec!["old", "new"])] {
+async fn only_a_full_disk_asks_to_give_up_kept_data_oldest_first_and_deletes_none_itself() {
+    let disk = rustix::fs::statvfs(std::env::temp_dir()).unwrap();
+    // The disk is then above this threshold, but too full for a new volume.
+    let low = (disk.f_bavail * disk.f_frsize / 4 * 3).to_string();
+    for (free, asked) in [("1Mi", vec![]), (&low, vec![]), ("99%", vec!["old", "new"])] {
         let (node, mut directories) = (Node::leaving_free(free), Vec::new());
         for name in ["bound", "new", "old"] {
             directories.push(node.make(name, 0).await);

@@ -124,7 +124,7 @@ impl Turn<'_> {
                 )));
             }
         }
-        pin_volumes(&self.store.view(), &mut plan)?;
+        pin_volumes(&mut plan);
         self.set_scratch(Some((asked.new_name.as_str(), uid.as_str())))
             .await?;
         Box::pin(restorer.execute(&mut plan)).await?;

@@ -21,6 +21,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tonic::Status;
 
+/// The reason of the events about kept data that goes early.
+const GIVEN_UP: &str = "VolumeGivenUp";
+
 impl Reporter {
     pub(crate) async fn take_volume_note(&self, node: &str, body: &[u8]) -> Result<Bytes, Status> {
         let note = serde_json::from_slice(body)
@@ -96,6 +99,10 @@ impl Reporter {
 
     /// Deletes a volume of this node that is only kept. Tells whether its deletion is ordered.
     async fn give_up(&self, node: &str, name: &str, why: &str) -> Result<bool, VerbError> {
+        // An agent of 0.3.0 asks also for the sake of another volume.
+        if why.starts_with("a volume must reserve") {
+            return Ok(false);
+        }
         let target = core_target(PersistentVolume::RESOURCE, "", name);
         let written = self.write(|draft| {
             let volume = own_volume(draft.view, node, &target.key());
@@ -116,8 +123,10 @@ impl Reporter {
                 "the kept data of the deleted PVC {namespace}/{claim} is deleted early, because node {node} needs the disk space: {why}"
             );
             let about = (name, volume.metadata.uid.as_deref().unwrap_or(""));
-            self.warn_of_volume(node, about, "VolumeGivenUp", message)
+            // That of the node outlasts the volume, and raises the alert.
+            self.warn(node, ("Node", node, node), GIVEN_UP, &message)
                 .await;
+            self.warn_of_volume(node, about, GIVEN_UP, message).await;
         }
         Ok(true)
     }
@@ -129,10 +138,21 @@ impl Reporter {
         reason: &str,
         message: String,
     ) {
+        self.warn(node, ("PersistentVolume", name, uid), reason, &message)
+            .await;
+    }
+
+    async fn warn(
+        &self,
+        node: &str,
+        (kind, name, uid): (&str, &str, &str),
+        reason: &str,
+        message: &str,
+    ) {
         let event = json!({
             "apiVersion": "v1", "kind": "Event", "type": "Warning", "reason": reason,
             "message": message, "source": {"component": local::DRIVER},
-            "involvedObject": {"apiVersion": "v1", "kind": "PersistentVolume", "name": name, "uid": uid},
+            "involvedObject": {"apiVersion": "v1", "kind": kind, "name": name, "uid": uid},
         });
         self.write_events(node, &[event.to_string().into()]).await;
     }
