@@ -35,6 +35,8 @@ pub(crate) enum Key {
     HandMade(String),
     /// Released volumes of a provisioner, by the uid of their PVC.
     ReleasedBy(String),
+    /// Volumes that expire, by the namespace and name of their former PVC.
+    KeptFor(String, String),
     /// Routes by a namespace, a Service, and the name or number of its port.
     Backend(String, String, String),
     /// Services by their namespace, and one label and value of their selector.
@@ -137,6 +139,14 @@ fn keys(object: &Object) -> Vec<Key> {
         Body::PersistentVolume(it) if it.status.phase.text() == "Released" => {
             let uid = it.spec.claim_ref.as_ref().and_then(|it| it.uid.clone());
             keys.extend(uid.map(Key::ReleasedBy));
+            let former = it
+                .spec
+                .claim_ref
+                .as_ref()
+                .filter(|_| it.status.reason.text() == "Kept");
+            keys.extend(
+                former.map(|it| Key::KeptFor(it.namespace.text().into(), it.name.text().into())),
+            );
         }
         Body::Job(job) => {
             keys.extend(

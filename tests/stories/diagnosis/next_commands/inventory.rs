@@ -84,6 +84,7 @@ const NOT_RUNNABLE: &[&str] = &[
     "kubectl label namespace {} {}={} --overwrite",
     "label -n {} secret/{} {}=true",
     "label pv {} {}-",
+    "patch pv {} -p {}",
     "restore namespace/{} --backup {}",
     "restore namespace/{} --backup {} --as NAME",
     "restore node/{}",

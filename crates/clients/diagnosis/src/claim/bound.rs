@@ -7,7 +7,7 @@ use crate::{
     collection::Key,
     command::Command,
     finding::Level,
-    limits::REPAIR_TOLD_SECONDS,
+    limits::{NAMED_COUNT, REPAIR_TOLD_SECONDS},
     lookup::Lookup,
     node::Harm,
     object::{
@@ -38,6 +38,7 @@ pub(super) fn verdict(look: &Lookup<'_>, claim: &Claim) -> Verdict {
         verdict = with_fault(verdict, claim, fault);
     }
     verdict = with_found_volume(look, with_move(verdict, claim), claim);
+    verdict = with_kept_volume(look, verdict, claim);
     let resources = claim.spec.resources.as_ref();
     let requested = resources.map_or("", |it| storage(&it.requests));
     let bytes = |text: &str| text.parse::<Quantity>().ok().map(|it| it.nanos());
@@ -130,6 +131,33 @@ pub(super) fn with_found_volume(look: &Lookup<'_>, verdict: Verdict, claim: &Cla
         .because(Evidence::forgotten_volume(node))
         .because(Evidence::use_found_volume(&volume.name))
         .because(Evidence::keep_present_volume(forget))
+}
+
+/// The data of an earlier PVC with this name, which expires. People also replace a PVC on purpose,
+/// so it is no fault.
+fn with_kept_volume(look: &Lookup<'_>, mut verdict: Verdict, claim: &Claim) -> Verdict {
+    let Some(all) = look.separate().list(PersistentVolume::NAME, "", "") else {
+        return verdict;
+    };
+    let key = Key::KeptFor(claim.namespace.clone(), claim.name.clone());
+    // The source of a move has the uid of this PVC, and older data.
+    let earlier = all.by::<PersistentVolume>(&key).filter(|volume| {
+        let former = volume.spec.claim_ref.as_ref();
+        !volume.is_deleted() && former.is_some_and(|it| it.uid.text() != claim.uid)
+    });
+    for volume in earlier.take(NAMED_COUNT) {
+        let retain = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
+        let keep = suggest!("pontoon patch pv {} -p {}", volume.name, retain);
+        verdict = verdict
+            .raise(Level::Notice, State::newer_volume_found(&volume.name))
+            .because(Evidence::kept_volume(
+                &volume.name,
+                volume.status.message.text(),
+                keep,
+            ))
+            .because(Evidence::use_found_volume(&volume.name));
+    }
+    verdict
 }
 
 /// The recent repair of a claim's volume.

@@ -101,6 +101,14 @@ pub(crate) fn verdict(look: &Lookup<'_>, node: &Node) -> Verdict {
             verdict = verdict.because(event.evidence(look.now));
         }
     }
+    if let Some(event) = look.events(node).find(|it| it.has_reason("VolumeGivenUp")) {
+        verdict = verdict
+            .raise(Level::AtRisk, State::KeptDataDeleted)
+            .began(event.times().last());
+        if !look.is_recent(event.times().last(), NODE_WARNING_SECONDS) {
+            verdict = verdict.because(event.evidence(look.now));
+        }
+    }
     if health.is_cordoned() {
         verdict = verdict
             .raise(Level::Notice, State::NodeCordoned)

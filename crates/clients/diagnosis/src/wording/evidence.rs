@@ -227,11 +227,13 @@ codes! {
         Without spec.claimRef.uid, a new PVC of that name gets it, with its data. That data may be out of date.";
     VolumeTaken(volume, claim) = "Volume {volume} is bound to PVC {claim}.";
     VolumeDiffers(volume, field, actual, requested) = "Volume {volume} has {field} {actual:?}, and the PVC asks for {requested:?}.";
-    ClaimInUse(pod) = "It is in use by pod {pod}. It goes with its last pod, and no new pod can mount it.";
+    ClaimInUse(pod) = "It is in use by pod {pod}. It goes with its last pod, and no new pod can mount it. Until then, `pontoon undo` of the deletion keeps it.";
     ClassIsImmutable = "The class of a PVC cannot be changed: create the class, or the PVC again with another.";
     ClaimCannotShrink = "A PVC cannot shrink or change its class: delete it, and create it again.";
     ForgottenVolume(node) =
         "Node {node} has that volume for this PVC, and the cluster had forgotten it, as after a restore.";
+    KeptVolume(volume, message, command: Command) =
+        "Volume {volume} has the data of an earlier PVC with this name ({message}). To keep it for good, run `{command}`.";
     UseFoundVolume(volume) =
         "To use it, stop the PVC's pods, delete the PVC, and create it again with spec.volumeName: {volume}.";
     KeepPresentVolume(command: Command) = "To stay with the present data, run `{command}`.";

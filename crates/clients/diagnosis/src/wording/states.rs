@@ -80,6 +80,7 @@ codes! {
     NodeAgentSilent = "has a silent agent.";
     NodeCordoned = "is ready, and cordoned.";
     NodeNotReady = "is not ready.";
+    KeptDataDeleted = "has deleted the kept data of a PVC early, because its disk was full.";
     NodeDegraded(condition) = "is ready, but has {condition}.";
     ServerFault(area, message) = "has a fault: {message}.";
     ManifestsNotApplied = "cannot keep its manifests-dir applied.";
