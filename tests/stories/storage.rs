@@ -1,5 +1,6 @@
 //! A claim without a class gets a volume on a node, and its data stays until the claim is deleted.
 
+mod mistakes;
 mod moves;
 
 use crate::cli::{Cli, Kubectl};

@@ -2,6 +2,7 @@
 
 mod images;
 mod kept;
+mod losses;
 mod preview;
 mod spares;
 mod switchovers;
@@ -40,7 +41,7 @@ pub struct DrainArgs {
     /// Which nodes.
     #[command(flatten)]
     pub nodes: CordonArgs,
-    /// Also evict pods that no controller replaces.
+    /// Also evict pods that no controller replaces, or whose data --move-volumes cannot take along.
     #[arg(long)]
     pub force: bool,
     /// Also evict pods with emptyDir volumes, whose data is lost.
@@ -167,15 +168,25 @@ impl DrainArgs {
                 Fate::Holds(obstacle) => blocked.push((pod.namespaced_name(), obstacle)),
             }
         }
-        if blocked.is_empty() {
-            warnings.extend(lost_files(&leaving));
-            return Ok((leaving, warnings));
+        let undo = suggest!(session.program() => "uncordon {}", node);
+        if !blocked.is_empty() {
+            let node = node.to_owned();
+            return Err(CliError::DrainBlocked {
+                node,
+                blocked,
+                undo,
+            });
         }
-        Err(CliError::DrainBlocked {
-            node: node.to_owned(),
-            blocked,
-            undo: suggest!(session.program() => "uncordon {}", node),
-        })
+        let losses = Box::pin(losses::of_evictions(session, &leaving, moves_volumes)).await?;
+        if moves_volumes && !self.force && !losses.is_empty() {
+            let losses = losses.join("\n  ");
+            return Err(CliError::hinted(
+                format!("unable to drain node {node:?}: data would not move:\n  {losses}"),
+                format!("--force evicts these pods all the same, and `{undo}` undoes the cordon"),
+            ));
+        }
+        warnings.extend(losses.into_iter().chain(lost_files(&leaving)));
+        Ok((leaving, warnings))
     }
 
     fn judge(&self, pod: &Pod) -> Fate {
