@@ -44,11 +44,16 @@ on 1 rm "$volumes/filler"
 ready late
 grep 'No space left' <(write late)
 
-say "A new claim gets the room of a deleted one"
+say "Kept data goes for a full disk, and not for a new claim"
 run delete pod/late pvc/late
 kept="$("$pontoon" get pv -o 'jsonpath={.items[0].metadata.name}')"
 await "the data is kept" prints Released/Kept field "pv/$kept" '.status.phase}/{.status.reason'
 claim next pontoon-local
 pod next 1 "$(of next)"
-ready next
+told next 'delete Released volumes'
+prints Released/Kept field "pv/$kept" '.status.phase}/{.status.reason'
+grep 'No space left' <(on 1 dd if=/dev/zero of="$volumes/filler" bs=1M 2>&1)
 told "$kept" 'deleted early'
+await "why names the loss" says 'has deleted the kept data of a PVC early' why node/node-1
+on 1 rm "$volumes/filler"
+ready next
