@@ -139,7 +139,7 @@ fn a_full_server_is_restarted_replaced_and_emptied_within_its_memory() {
 }
 
 #[test]
-fn writes_to_objects_of_many_maps_take_turns_within_the_memory() {
+fn requests_for_objects_of_many_maps_take_turns_within_the_memory() {
     let group = Cgroup::new(3, 512 << 20);
     let mut servers = Servers::new();
     group.install(&mut servers);

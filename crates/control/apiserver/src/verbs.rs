@@ -147,16 +147,24 @@ impl Verbs {
         targets: impl IntoIterator<Item = &'a Target>,
     ) -> Option<OwnedSemaphorePermit> {
         let memory = self.memory.get()?;
-        let bytes: usize = {
-            let view = self.replica.view();
-            let stored = targets.into_iter().filter_map(|it| view.get(&it.key()));
-            let large = stored.filter(|it| it.json.len() > SMALL_STORED_BYTES);
-            large.map(|it| memory_of_json(&it.json)).sum()
-        };
-        if bytes <= SMALL_DECODED_BYTES {
-            return None;
-        }
+        let bytes = self.decoded_bytes(targets)?;
         Box::pin(memory.take_stored(bytes)).await
+    }
+
+    /// The turn of a read that decodes its object.
+    pub(crate) async fn turn_to_read(&self, target: &Target) -> Option<OwnedSemaphorePermit> {
+        let memory = self.memory.get()?;
+        let bytes = self.decoded_bytes([target])?;
+        Box::pin(memory.take_read(bytes)).await
+    }
+
+    /// The memory that these objects take when they are decoded, unless it is small.
+    fn decoded_bytes<'a>(&self, targets: impl IntoIterator<Item = &'a Target>) -> Option<usize> {
+        let view = self.replica.view();
+        let stored = targets.into_iter().filter_map(|it| view.get(&it.key()));
+        let large = stored.filter(|it| it.json.len() > SMALL_STORED_BYTES);
+        let bytes: usize = large.map(|it| memory_of_json(&it.json)).sum();
+        (bytes > SMALL_DECODED_BYTES).then_some(bytes)
     }
 
     pub(crate) fn runner(&self) -> Runner {

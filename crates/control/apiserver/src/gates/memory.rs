@@ -12,6 +12,8 @@ pub(crate) struct Memory {
     decoded: Budgets,
     /// Apart from `decoded`, because a request holds that while it waits for this.
     stored: Budgets,
+    /// Apart from `stored`, because the webhook of a write may read its object.
+    read: Budgets,
 }
 
 impl Memory {
@@ -22,6 +24,7 @@ impl Memory {
             bodies: Budgets::new(share),
             decoded: Budgets::new(share),
             stored: Budgets::new(share),
+            read: Budgets::new(share),
         }
     }
 
@@ -34,6 +37,11 @@ impl Memory {
     /// remain possible to delete it.
     pub(crate) async fn take_stored(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         self.stored.take(0, bytes).await
+    }
+
+    /// The same for a read.
+    pub(crate) async fn take_read(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        self.read.take(0, bytes).await
     }
 
     /// Waits until a body may be decoded into so much memory.

@@ -56,6 +56,11 @@ pub(super) async fn answer(
         return list(target.kind.clone(), listed, form, &maker);
     }
     let freshness = options::get(&query)?;
+    // A built-in object is stored as the JSON that is sent.
+    let _turn = match form != Form::JSON || target.kind.behaviour().custom {
+        true => verbs.turn_to_read(&target).await,
+        false => None,
+    };
     if target.subresource == "scale" {
         let json = verbs.get_scale(&asked.caller, &target, freshness).await?;
         if form.shape == Shape::Object {
