@@ -43,13 +43,13 @@ pub enum CliError {
         hint: String,
     },
     /// Pods must not leave a node without a flag.
-    #[error("unable to drain node {node:?}: it is cordoned, but no pod was evicted")]
+    #[error("unable to drain node {node:?}: nothing was changed")]
     DrainBlocked {
         /// Its name.
         node: String,
         /// Each pod as `NAMESPACE/NAME`.
         blocked: Vec<(String, Obstacle)>,
-        /// Undoes the cordon.
+        /// Opens the node, if it was cordoned before.
         undo: Command,
     },
     /// There is no kubeconfig at any place looked at.
@@ -175,10 +175,9 @@ impl CliError {
     pub fn explanation(&self) -> String {
         match self {
             Self::Usage { message, hint } => with_hint(message.clone(), hint),
-            Self::DrainBlocked { blocked, undo, .. } => {
+            Self::DrainBlocked { blocked, .. } => {
                 let pods = blocked.iter().map(|(pod, why)| format!("\n  {pod} {why}"));
-                let hint = format!("`{undo}` undoes the cordon");
-                with_hint(format!("{self}:{}", pods.collect::<String>()), &hint)
+                format!("{self}:{}", pods.collect::<String>())
             }
             Self::NoKubeconfig { tried } => {
                 let tried: String = tried

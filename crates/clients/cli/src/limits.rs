@@ -63,20 +63,14 @@ pub const SERVER_START_TIMEOUT: Duration = Duration::from_secs(120);
 /// Between two looks at a unit. One that has failed is inactive for two seconds.
 pub const SETUP_PAUSE: Duration = Duration::from_millis(200);
 
-/// How long a drain waits for a scheduler's decision about a spare. An election fits into it.
-pub(crate) const SPARE_PLACEMENT_WAIT: Duration = Duration::from_secs(5);
-
-/// Objects of one kind that the preview of a drain reads. Somebody waits for its dialog.
-pub(crate) const DRAIN_FORECAST_OBJECTS: usize = 10_000;
-
 /// A move of smaller volumes stops a pod about as long as its restart does, and gets no warning.
 pub(crate) const SLOW_MOVE_BYTES: u64 = 1 << 30;
 
 /// Between two attempts to evict a pod that a disruption budget holds.
 pub const EVICTION_PAUSE: Duration = Duration::from_secs(1);
 
-/// How often a drain asks for images. Most are there already, and must not cost it a second.
-pub(crate) const PREFETCH_POLL: Duration = Duration::from_millis(250);
+/// Between two steps of a drain. Most wait for little, which must not cost a second each.
+pub(crate) const DRAIN_POLL: Duration = Duration::from_millis(250);
 
 /// How long a drain waits when only failed pulls are left. The servers try again within this time.
 pub(crate) const PREFETCH_PATIENCE: Duration = Duration::from_secs(40);

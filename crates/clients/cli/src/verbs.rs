@@ -33,6 +33,7 @@ pub mod proxy;
 pub mod rebalance;
 pub mod replace;
 pub mod restore;
+mod returned;
 pub mod rollout;
 pub mod run;
 pub mod scale;

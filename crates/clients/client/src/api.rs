@@ -12,10 +12,11 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::internal::pontoon::v1::{
-    ApplyRequest, ApplyResponse, CreateRequest, DeleteRequest, GetRequest, KindInfo, KindsRequest,
-    ListRequest, ListResponse, Object, PatchRequest, PlanResponse, StatusRequest, StatusResponse,
-    Target, UpdateRequest, WatchEvent, WatchRequest, WriteOptions, WriteResponse, answer::Said,
-    call::Verb, cluster_client::ClusterClient, objects_client::ObjectsClient, patch_request,
+    ApplyRequest, ApplyResponse, CreateRequest, DeleteRequest, DeleteResponse, GetRequest,
+    KindInfo, KindsRequest, ListRequest, ListResponse, Object, PatchRequest, PlanResponse,
+    StatusRequest, StatusResponse, Target, UpdateRequest, WatchEvent, WatchRequest, WriteOptions,
+    WriteResponse, answer::Said, call::Verb, cluster_client::ClusterClient,
+    objects_client::ObjectsClient, patch_request,
 };
 use std::time::Duration;
 use tonic::{Request, Response};
@@ -317,6 +318,15 @@ impl Client {
         target: Target,
         options: DeleteOptions,
     ) -> Result<Vec<Object>, ClientError> {
+        Ok(self.delete_with_warnings(target, options).await?.objects)
+    }
+
+    #[doc(hidden)]
+    pub async fn delete_with_warnings(
+        &self,
+        target: Target,
+        options: DeleteOptions,
+    ) -> Result<DeleteResponse, ClientError> {
         // A collection's deletion is many writes, and takes no id.
         let call = if target.name.is_empty() {
             Call::Write
@@ -334,7 +344,7 @@ impl Client {
             field_selector: options.selection.fields,
         };
         match self.ask(call, &Verb::Delete(request)).await? {
-            Said::Deleted(deleted) => Ok(deleted.objects),
+            Said::Deleted(deleted) => Ok(deleted),
             _ => Err(another_answer()),
         }
     }

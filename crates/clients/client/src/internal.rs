@@ -6,7 +6,7 @@ pub use crate::history::History;
 pub use crate::images::inspect_image;
 pub use crate::log_range::search_log_range;
 pub use crate::maintenance::Maintenance;
-pub use crate::moves::prefetch;
+pub use crate::moves::{drain, return_volumes};
 pub use crate::past::usage_history;
 pub use crate::signals::signals;
 pub use crate::store_usage::{StoreUsage, store_usage};

@@ -1,11 +1,12 @@
-//! Moves of local volumes between nodes.
+//! Drains, and the moves and returns of local volumes.
 
 use crate::{Client, ClientError, failover::Call};
 use pontoon_wire::internal::pontoon::v1::volume_moves_client::VolumeMovesClient;
-use pontoon_wire::internal::pontoon::v1::{GetMoveRequest, StartMovesRequest, VolumeMove};
 use pontoon_wire::internal::pontoon::v1::{
-    PrefetchRequest, WaitingPod, drains_client::DrainsClient,
+    DrainProgress, DrainRequest, ReturnVolumesRequest, ReturnVolumesResponse,
+    drains_client::DrainsClient,
 };
+use pontoon_wire::internal::pontoon::v1::{GetMoveRequest, StartMovesRequest, VolumeMove};
 
 impl Client {
     /// Begins the moves from a cordoned node, and gives all that run.
@@ -38,16 +39,28 @@ impl Client {
     }
 }
 
-/// Has images pulled for a drain, and gives the pods that must wait.
+/// Checks a drain, or takes its next step.
 ///
 /// # Errors
 /// See [`ClientError`].
-pub async fn prefetch(
-    client: &Client,
-    request: PrefetchRequest,
-) -> Result<Vec<WaitingPod>, ClientError> {
+pub async fn drain(client: &Client, request: DrainRequest) -> Result<DrainProgress, ClientError> {
     let send =
-        |connection, request| async move { DrainsClient::new(connection).prefetch(request).await };
+        |connection, request| async move { DrainsClient::new(connection).drain(request).await };
     // A repetition does no harm, so it fails over as a read does.
-    Ok(client.call(Call::Read, request, send).await?.waiting)
+    client.call(Call::Read, request, send).await
+}
+
+/// Gives PVCs former volumes back.
+///
+/// # Errors
+/// See [`ClientError`].
+pub async fn return_volumes(
+    client: &Client,
+    request: ReturnVolumesRequest,
+) -> Result<ReturnVolumesResponse, ClientError> {
+    let send = |connection, request| async move {
+        VolumeMovesClient::new(connection).r#return(request).await
+    };
+    // A repetition does no harm here either.
+    client.call(Call::Read, request, send).await
 }

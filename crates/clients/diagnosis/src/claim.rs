@@ -25,7 +25,7 @@ pub(crate) fn verdict(look: &Lookup<'_>, claim: &Claim) -> Verdict {
         "Bound" => bound::verdict(look, claim),
         "Lost" => Verdict::unhealthy(State::volume_lost(claim.spec.volume_name.text()))
             .next(suggest!("pontoon get persistentvolumes")),
-        _ => unbound(look, claim),
+        _ => bound::with_former_volumes(look, unbound(look, claim), claim),
     }
 }
 
@@ -55,6 +55,10 @@ fn pending(look: &Lookup<'_>, claim: &Claim) -> Verdict {
     let waits = |state| Verdict::unhealthy(state).quoting(message);
     let volumes = suggest!("pontoon get persistentvolumes");
     match claim.spec.volume_name.text() {
+        volume if let Some(it) = claim.condition("Moving") => {
+            return Verdict::unhealthy(State::volume_pending(volume))
+                .because(Evidence::condition(&it.r#type, it.explanation()));
+        }
         "" if class.is_empty() => return waits(State::NoVolumeFits).next(volumes),
         "" => {}
         volume => return waits(State::volume_pending(volume)).next(volumes),
@@ -105,7 +109,7 @@ pub(crate) fn under(look: &Lookup<'_>, mut verdict: Verdict, pod: &Pod) -> Verdi
         for own in all.filter_map(Verdict::fault) {
             verdict = verdict.citing(claim, &own).see(claim);
             // Without a reservation it works, as long as the disk has space.
-            if own.state == State::FileSystemError {
+            if matches!(own.state, State::FileSystemError | State::DataMissing) {
                 let state = State::pod_claim_damaged(&claim.name);
                 verdict = verdict.but(state).caused_by(claim);
             }

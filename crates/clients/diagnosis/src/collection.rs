@@ -33,10 +33,8 @@ pub(crate) enum Key {
     UserOf(String, String),
     /// Volumes that no provisioner made, by their class.
     HandMade(String),
-    /// Released volumes of a provisioner, by the uid of their PVC.
-    ReleasedBy(String),
-    /// Volumes that expire, by the namespace and name of their former PVC.
-    KeptFor(String, String),
+    /// Released volumes, by the namespace and name of their former PVC.
+    FormerOf(String, String),
     /// Routes by a namespace, a Service, and the name or number of its port.
     Backend(String, String, String),
     /// Services by their namespace, and one label and value of their selector.
@@ -137,15 +135,9 @@ fn keys(object: &Object) -> Vec<Key> {
             keys.push(Key::HandMade(it.spec.storage_class_name.text().into()));
         }
         Body::PersistentVolume(it) if it.status.phase.text() == "Released" => {
-            let uid = it.spec.claim_ref.as_ref().and_then(|it| it.uid.clone());
-            keys.extend(uid.map(Key::ReleasedBy));
-            let former = it
-                .spec
-                .claim_ref
-                .as_ref()
-                .filter(|_| it.status.reason.text() == "Kept");
+            let former = it.spec.claim_ref.as_ref();
             keys.extend(
-                former.map(|it| Key::KeptFor(it.namespace.text().into(), it.name.text().into())),
+                former.map(|it| Key::FormerOf(it.namespace.text().into(), it.name.text().into())),
             );
         }
         Body::Job(job) => {

@@ -24,13 +24,9 @@ impl ApiServer {
         identity: &Identity,
         part: &str,
     ) -> Result<(), VerbError> {
-        let request = rbac::Request {
-            verb: "administer",
-            group: "cluster.pontoon",
-            resource: part,
-            ..rbac::Request::default()
-        };
-        self.verbs.permit(identity, &request).await
+        self.verbs
+            .permit(identity, &crate::verbs::drain::administration(part))
+            .await
     }
 
     /// Demands the right to list a resource of the core group, in a namespace or in all.

@@ -11,6 +11,7 @@ mod costly;
 mod create;
 mod delete;
 mod delete_collection;
+pub(crate) mod drain;
 mod get;
 pub(crate) mod history;
 mod items;

@@ -45,10 +45,6 @@ pub(crate) fn open(target: &Target, name: &str, master_key: &str) -> Result<Repo
     )?)
 }
 
-pub(crate) fn open_objects(setting: &Setting) -> Result<Repository, Error> {
-    open(&setting.target, OBJECTS, &setting.master_key)
-}
-
 pub(crate) fn snapshots(of: &Repository) -> Result<Vec<Snapshot>, pontoon_repository::Error> {
     Ok(of.snapshots()?.into_iter().map(Snapshot::from).collect())
 }
@@ -216,7 +212,15 @@ pub(crate) fn choose(
     match time.filter(|_| !is_id) {
         _ if matches!(name, "" | "latest") => {}
         Some(time) => backups.retain(|(_, backup)| backup.time <= time.as_second()),
-        None => backups.retain(|(id, _)| id == name),
+        None if backups.iter().any(|(id, _)| id == name) => backups.retain(|(id, _)| id == name),
+        // Retention removes a follow-up when a later one of its round has all its copies.
+        None => {
+            let replaces = |id: &str, it: &Backup| {
+                !it.completes.is_empty() && *it.completes < *name && name < id
+            };
+            backups.retain(|(id, it)| is_id && replaces(id, it));
+            backups.truncate(1);
+        }
     }
     backups.pop().ok_or_else(|| {
         Error::Refused(format!(
@@ -229,10 +233,10 @@ pub(crate) fn choose(
 /// Gives the objects of a backup that `wants` chooses. It fails unless the whole archive is sound.
 pub(crate) fn read_objects(
     repository: &Repository,
-    (id, backup): (&str, &Backup),
+    (id, snapshot): (&str, &str),
     wants: impl Fn(&pontoon_archive::Object) -> bool,
 ) -> Result<Vec<Object>, Error> {
-    let file = repository.read_file(&backup.snapshot, ARCHIVE);
+    let file = repository.read_file(snapshot, ARCHIVE);
     objects_in(file.map_err(|error| unreadable(id, error))?, id, wants)
 }
 
@@ -336,7 +340,7 @@ impl Catalog {
         };
         let mut objects = Ok(Vec::new());
         for (id, backup) in catalog.backups.iter().rev() {
-            objects = read_objects(repository, (id, backup), |it| {
+            objects = read_objects(repository, (id, &backup.snapshot), |it| {
                 it.resource == Series::RESOURCE
             });
             match &objects {
@@ -372,6 +376,22 @@ impl Catalog {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_follow_up_that_was_removed_means_the_one_that_took_its_place() {
+        let all =
+            ["20270115-080000", "20270115-080500"].map(|it| (it.to_owned(), Backup::default()));
+        let mut all = Vec::from(all);
+        assert!(choose(all.clone(), "20270115-080200").is_err());
+        all[1].1.completes = "20270115-080000".into();
+        assert_eq!(
+            choose(all, "20270115-080200")
+                .ok()
+                .map(|it| it.0)
+                .as_deref(),
+            Some("20270115-080500")
+        );
+    }
 
     #[test]
     fn a_backup_is_named_by_id_or_by_a_time_after_it() {

@@ -6,14 +6,15 @@
 use crate::error::readable;
 use crate::host_paths;
 use crate::images;
-use crate::records::{Outcome, Series, Source};
+use crate::records::Outcome;
 use crate::restore::belongs_to;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::volume::{self, local};
 use pontoon_api::{Resource as _, kinds};
 use pontoon_objects::Target;
-use pontoon_objects::internal::replication;
 use pontoon_state::{Key, Object, View};
+
+pub(crate) use pontoon_objects::internal::operation::{claim_key as key, split};
 
 /// The annotation of a claim that, with the value `false`, keeps its volume out of backups.
 const WANTED: &str = "backup.pontoon/enabled";
@@ -134,36 +135,6 @@ pub(crate) fn volume_of(view: &View, claim: &PersistentVolumeClaim) -> Option<Pe
 
 pub(crate) fn volume_named(view: &View, name: &str) -> Option<PersistentVolume> {
     readable(view.of::<PersistentVolume>().find("", name)?.content())
-}
-
-/// The newest copy of the claim with this uid, for a volume like `volume`.
-pub(crate) fn source(
-    path: &str,
-    series: &Series,
-    claim_uid: &str,
-    volume: &PersistentVolume,
-) -> Option<Source> {
-    let (backup, copy) = series.newest_copy(claim_uid)?;
-    let spec = volume.spec.as_ref()?;
-    Some(Source {
-        series: path.to_owned(),
-        master_key: series.master_key.clone(),
-        backup: backup.to_owned(),
-        copy: copy.clone(),
-        capacity: volume::capacity(volume).units(),
-        attributes: spec.csi.as_ref().map(|_| replication::attributes(volume))?,
-        reclaim_policy: spec.persistent_volume_reclaim_policy.clone()?,
-    })
-}
-
-/// The namespace and the name in `NAMESPACE/CLAIM`.
-pub(crate) fn split(path: &str) -> (&str, &str) {
-    path.split_once('/').unwrap_or(("", path))
-}
-
-pub(crate) fn key(path: &str) -> Key {
-    let (namespace, name) = split(path);
-    Key::of::<PersistentVolumeClaim>(namespace, name)
 }
 
 pub(crate) fn node_key(name: &str) -> Key {

@@ -101,6 +101,7 @@ pub(crate) struct Context {
     pub(crate) world: World,
     pub(crate) cluster: String,
     pub(crate) server: Box<dyn Server>,
+    pub(crate) repositories: Box<dyn Repositories>,
     /// Signals that a record of this crate has changed.
     pub(crate) changed: watch::Sender<()>,
 }
@@ -120,15 +121,7 @@ impl Backups {
         cluster: String,
         server: Box<dyn Server>,
     ) -> Self {
-        metrics::describe();
-        Self(Arc::new(Context {
-            replica,
-            writer,
-            world,
-            cluster,
-            server,
-            changed: watch::Sender::new(()),
-        }))
+        with_repositories((replica, writer), world, cluster, server, Box::new(Restic))
     }
 
     /// Adds the services for clients and nodes. Their requests must carry the caller's [`Identity`].
@@ -146,19 +139,34 @@ impl Backups {
     /// Keeps the metrics, and does the leader's work in each term in which this server leads. It
     /// runs until it is dropped.
     pub async fn run(self) {
-        run_with(self, &Restic).await;
+        let context = &self.0;
+        tokio::join!(
+            context.signal_changes(),
+            leader::run(context, &*context.repositories),
+            Box::pin(rehearsal::task::run(context)),
+            metrics::keep(context)
+        );
     }
 }
 
-/// [`Backups::run`] with these repositories.
-pub async fn run_with(backups: Backups, repositories: &dyn Repositories) {
-    let context = &backups.0;
-    tokio::join!(
-        context.signal_changes(),
-        leader::run(context, repositories),
-        Box::pin(rehearsal::task::run(context)),
-        metrics::keep(context)
-    );
+/// [`Backups::new`] with these repositories.
+pub fn with_repositories(
+    (replica, writer): (Arc<dyn Replica>, Writer),
+    world: World,
+    cluster: String,
+    server: Box<dyn Server>,
+    repositories: Box<dyn Repositories>,
+) -> Backups {
+    metrics::describe();
+    Backups(Arc::new(Context {
+        replica,
+        writer,
+        world,
+        cluster,
+        server,
+        repositories,
+        changed: watch::Sender::new(()),
+    }))
 }
 
 pub(crate) fn own_request(world: &World) -> Request {

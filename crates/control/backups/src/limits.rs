@@ -108,13 +108,6 @@ pub(crate) const PAUSE_PER_RESTORE: Duration = Duration::from_micros(300);
 /// The first and the longest pause before a failed restore is tried again.
 pub(crate) const RESTORE_PAUSE_SECONDS: (i64, i64) = (5, 300);
 
-/// How long a restore that was given up stays, so that `why` can tell of it.
-pub(crate) const GIVEN_UP_SECONDS: i64 = 3_600;
-
-/// While new nodes join, the volumes of a lost node wait for a node of their own. After this time
-/// without a join they share one.
-pub(crate) const JOINS_SETTLE_SECONDS: i64 = 60;
-
 /// Records of claims in one transaction. Each is below 1 MB, and a transaction below 8 MB.
 pub(crate) const RECORDS_PER_WRITE: usize = 8;
 
@@ -205,3 +198,7 @@ pub(crate) const FOLLOW_PAUSE: Duration = Duration::from_millis(100);
 
 /// Earlier copies whose files a backup looks for at once. The others wait.
 pub(crate) const EARLIER_COPIES: usize = 8;
+
+/// How long the target may fail before a restore is refused. Somebody waits for its preview, and a bad
+/// minute must fit with the pauses between attempts.
+pub(crate) const PREVIEW_OUTAGE: Duration = Duration::from_secs(150);

@@ -5,9 +5,13 @@ use crate::retention::Retention;
 use pontoon_objects::Draft;
 use pontoon_repository::Target;
 use pontoon_state::records::Record;
-use pontoon_state::{Key, Precondition, View, Write};
+use pontoon_state::{View, Write};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+
+pub(crate) use pontoon_objects::internal::operation::{
+    Method, Operation as Restore, PathOrder, Purpose, Source, Stage, VolumeCopy, require,
+};
 
 /// The name of the only [`Setting`] and the only [`State`].
 pub(crate) const ONLY: &str = "target";
@@ -182,14 +186,6 @@ pub(crate) struct HostPath {
     pub(crate) workload: String,
 }
 
-/// As `HostPathOrder`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct PathOrder {
-    pub(crate) path: String,
-    pub(crate) is_nested: bool,
-}
-
 /// Where the outcome of an entry comes from.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -211,22 +207,6 @@ pub(crate) enum Outcome {
     Copied(VolumeCopy),
     Failed(String),
     NotCovered(String),
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub(crate) struct VolumeCopy {
-    pub(crate) snapshot: String,
-    pub(crate) bytes: u64,
-    pub(crate) added_bytes: u64,
-    /// Why it is not crash-consistent. Empty if it is.
-    pub(crate) not_at_one_moment: String,
-    pub(crate) warning: String,
-    /// The other series that were captured at the same instant, in the same backup.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) captured_with: Vec<String>,
-    /// The longest time for which its writers were stopped.
-    pub(crate) pause_micros: u64,
 }
 
 /// What a node is to do. The topic `backups` of the API server reads `node` and `result`.
@@ -289,99 +269,6 @@ pub(crate) struct JobResult {
     pub(crate) pause_micros: u64,
 }
 
-/// A claim that gets its volume from a backup. Its name is `NAMESPACE/CLAIM`.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Restore {
-    pub(crate) purpose: Purpose,
-    pub(crate) claim_uid: String,
-    pub(crate) source: Source,
-    /// Where the claim had its volume.
-    pub(crate) former_node: String,
-    /// The node that the user asked for, if any.
-    pub(crate) wished_node: String,
-    /// The volume to fill, and its node once that is chosen.
-    pub(crate) volume: String,
-    pub(crate) node: Option<String>,
-    /// Instead of a claim and a volume. The record then has the name of its series.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) host_path: Option<PathOrder>,
-    pub(crate) stage: Stage,
-    pub(crate) waiting: String,
-    pub(crate) error: String,
-    pub(crate) failures: u32,
-    /// When the last attempt failed.
-    pub(crate) failed: i64,
-    /// Equal for the PVCs that are restored together. One without it stands alone.
-    #[serde(default)]
-    pub(crate) group: String,
-    /// The node on which the plan has found disk space, if any.
-    #[serde(default)]
-    pub(crate) planned_node: String,
-    /// The volume that the PVC gets back after a failure, if any.
-    #[serde(default)]
-    pub(crate) former_volume: String,
-    #[serde(default)]
-    pub(crate) method: Method,
-    /// Of a group's first member: the uids of the pods that must be gone before a volume is filled.
-    #[serde(default)]
-    pub(crate) stopped_pods: Option<Vec<String>>,
-}
-
-/// How a new volume gets its disk space.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) enum Method {
-    /// It is free, so the pods run while the volume is filled.
-    #[default]
-    Beside,
-    /// The pods stop, and the former volume shrinks to its data of about `used` bytes.
-    InPlace { used: i64 },
-    /// The pods stop, and the former volume is deleted.
-    Discard,
-}
-
-/// A copy, and what its volume was like.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Source {
-    pub(crate) series: String,
-    pub(crate) master_key: String,
-    pub(crate) backup: String,
-    pub(crate) copy: VolumeCopy,
-    pub(crate) capacity: i64,
-    pub(crate) attributes: BTreeMap<String, String>,
-    pub(crate) reclaim_policy: String,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) enum Purpose {
-    /// The claim has no data. Attempts go on until one succeeds.
-    Create,
-    /// The claim has data. One failure ends it, so that no pod stops hours later.
-    Replace,
-    /// The cluster was restored. The claim keeps its volume if its node still has that.
-    Recover,
-    /// The node of the claim is lost. Attempts go on until one succeeds, or the node returns.
-    LostNode,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) enum Stage {
-    Open,
-    /// The node fills the volume, in this job.
-    Filling(String),
-    /// The claim names the filled volume, and is not bound until the pods with these uids have
-    /// ended. They are listed after the switch, so that none is missed.
-    Switched {
-        directory: String,
-        pods: Option<Vec<String>>,
-    },
-    GivenUp,
-}
-
 macro_rules! records {
     ($($record:ident $resource:literal $kind:literal,)*) => {
         $(impl Record for $record {
@@ -389,7 +276,7 @@ macro_rules! records {
             const KIND: &'static str = $kind;
         })*
         /// The resources of all records of this crate.
-        pub(crate) const RESOURCES: &[&str] = &[$($resource),*];
+        pub(crate) const RESOURCES: &[&str] = &[Restore::RESOURCE, $($resource),*];
     };
 }
 
@@ -399,7 +286,6 @@ records! {
     Backup "backups.pontoon" "Backup",
     Series "backupseries.pontoon" "BackupSeries",
     Job "backupjobs.pontoon" "BackupJob",
-    Restore "backuprestores.pontoon" "BackupRestore",
 }
 
 impl State {
@@ -477,13 +363,14 @@ pub(crate) fn backups(view: &View) -> Vec<(String, Backup)> {
     all.filter(|(_, backup)| !backup.is_removed).collect()
 }
 
-/// Makes the write depend on the version of a key that the draft has seen.
-pub(crate) fn require(draft: &mut Draft<'_>, key: &Key) {
-    let unchanged = match draft.view.get(key) {
-        Some(object) => Precondition::Revision(key.clone(), object.revision),
-        None => Precondition::Absent(key.clone()),
-    };
-    draft.transaction.preconditions.push(unchanged);
+/// The operations whose data comes from a backup, until it has come.
+pub(crate) fn restores(view: &View) -> impl Iterator<Item = (String, Restore)> {
+    Restore::all(view).filter(|(_, it)| it.is_restore() && it.stage != Stage::Done)
+}
+
+/// One of those.
+pub(crate) fn restore(view: &View, path: &str) -> Option<Restore> {
+    get(view, path).filter(|it: &Restore| it.is_restore() && it.stage != Stage::Done)
 }
 
 pub(crate) fn put<R: Record>(draft: &mut Draft<'_>, name: &str, record: &R) {

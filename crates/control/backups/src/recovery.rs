@@ -7,6 +7,7 @@ mod deletions;
 use crate::catalog::{self, ARCHIVE, Catalog, OBJECTS};
 use crate::images::release;
 use crate::records::{self, ONLY, Purpose, Restore, Series, Setting, Stage};
+use crate::restore::copies::{Choice, of_cluster};
 use crate::{Error, claims, target};
 use bytes::Bytes;
 use futures::FutureExt as _;
@@ -17,6 +18,7 @@ use pontoon_repository::{Repository, Target};
 use pontoon_state::encoding::without_revision;
 use pontoon_state::records::Record as _;
 use pontoon_state::{Object, Replica as _, Solo, Transaction, View, Write};
+use pontoon_volume_control::internal::operations::volume_key;
 use pontoon_wire::internal::compat::transcode;
 use pontoon_wire::internal::pontoon::v1::S3Credentials;
 use pontoon_wire::pontoon::v1 as wire;
@@ -137,10 +139,19 @@ impl Recovery {
             (setting.target, setting.passphrase) = (self.target.clone(), self.passphrase.clone());
             writes.push(Write::Put(Setting::key(ONLY), setting.encoded(ONLY)));
         }
+        let chosen = of_cluster(view, &self.summary.id);
         for claim in view.list(PersistentVolumeClaim::RESOURCE, None) {
             let path = claim.key.path();
             writes.extend(deletions::cancel(view, claim));
-            let restore = restore_of(view, claim);
+            let restore = restore_of(view, claim, chosen.get(&path));
+            // It takes the record of a move, whose copy nobody will finish.
+            let moving = records::get::<Restore>(view, &path)
+                .filter(|it| restore.is_some() && it.purpose == Purpose::Move && !it.is_over());
+            writes.extend(
+                moving
+                    .and_then(|it| view.get(&volume_key(&it.volume)))
+                    .map(|it| Write::Delete(it.key.clone())),
+            );
             writes.extend(restore.map(|it| Write::Put(Restore::key(&path), it.encoded(&path))));
         }
         writes.extend(release::of_cluster(view).iter().map(|it| it.put(view)));
@@ -158,9 +169,10 @@ impl Recovery {
     #[must_use]
     pub fn warnings(&self, view: &View) -> Vec<String> {
         let claims = view.list(PersistentVolumeClaim::RESOURCE, None);
+        let chosen = of_cluster(view, &self.summary.id);
         let warnings = claims.filter_map(|claim| {
-            let claims::Subject { path, uid, .. } = claims::subject(view, claim)?;
-            let flaw = copies::flaw(view, &path, &uid, &self.summary.id)?;
+            let path = claims::subject(view, claim)?.path;
+            let flaw = copies::flaw(view, &path, chosen.get(&path), &self.summary.id)?;
             Some(format!("PVC {path} {flaw}."))
         });
         let images = release::of_cluster(view).into_iter();
@@ -214,12 +226,11 @@ pub(crate) fn refuse_in_trial(view: &View) -> Result<(), Error> {
 }
 
 /// The node gets a job for the claim's own volume. That does nothing where the volume still is.
-fn restore_of(view: &View, claim: &Object) -> Option<Restore> {
+fn restore_of(view: &View, claim: &Object, choice: Option<&Choice>) -> Option<Restore> {
     let path = claim.key.path();
     let Some(subject) = claims::subject(view, claim) else {
         // The claim was being restored, and what its node had filled may be lost.
-        let pending =
-            records::get::<Restore>(view, &path).filter(|it| it.stage != Stage::GivenUp)?;
+        let pending = records::restore(view, &path).filter(|it| it.stage != Stage::GivenUp)?;
         return Some(Restore {
             purpose: Purpose::Create,
             stage: Stage::Open,
@@ -229,9 +240,8 @@ fn restore_of(view: &View, claim: &Object) -> Option<Restore> {
     };
     let place = subject.place.ok()?;
     let volume = claims::volume_named(view, &place.volume)?;
-    let series = copies::usable(view, &path, &subject.uid);
-    let source = claims::source(&path, &series, &subject.uid, &volume)?;
-    let restore = Restore::new(Purpose::Recover, source, &place.node, place.volume);
+    let source = choice?.source(&path, &volume);
+    let restore = crate::restore::new_restore(Purpose::Recover, source, &place.node, place.volume);
     Some(Restore {
         claim_uid: subject.uid,
         node: Some(place.node),

@@ -1,4 +1,4 @@
-//! The port from the leader to the repositories of a target, and its adapter to restic's format.
+//! The port from a server to the repositories of a target, and its adapter to restic's format.
 //! The simulation has a target of its own.
 //!
 //! The adapter waits for a target that fails, until the future of the call is dropped.
@@ -11,6 +11,7 @@ use pontoon_repository::internal::{
     with_store,
 };
 use pontoon_repository::{self as restic, NewSnapshot, Progress, Target};
+use pontoon_state::Object;
 use std::io::Read;
 
 /// What backups read of a [`restic::Snapshot`], which only its own crate can make.
@@ -27,6 +28,9 @@ pub struct Snapshot {
     /// What it added to the repository.
     pub added_bytes: u64,
 }
+
+/// Chooses objects by their resource, namespace and name.
+pub type Wanted = Box<dyn Fn([&str; 3]) -> bool + Send>;
 
 /// The repositories of targets, by name.
 #[async_trait]
@@ -49,18 +53,25 @@ pub trait Repositories: Send + Sync {
     async fn empty(&self, at: &Target, name: &str) -> Result<(), Error>;
 }
 
-/// The methods of [`restic::Repository`] that the leader calls.
+/// The methods of [`restic::Repository`] that a server calls.
 #[async_trait]
 pub trait Repository: Send + Sync {
     /// All snapshots, the oldest first.
     async fn list(&self) -> Result<Vec<Snapshot>, Error>;
     /// One snapshot.
     async fn get(&self, id: String) -> Result<Snapshot, Error>;
-    /// Sees that all files of a snapshot are there, and reads no data. The default suits a target
-    /// that keeps a snapshot in one piece.
-    async fn verify(&self, id: String) -> Result<(), Error> {
-        self.get(id).await.map(drop)
+    /// Sees that all files of a snapshot are there, and reads so many bytes of them. Gives the least
+    /// that they take of a disk. The default suits a target that keeps a snapshot in one piece.
+    async fn verify(&self, id: String, _bytes: u64) -> Result<u64, Error> {
+        Ok(self.get(id).await?.bytes)
     }
+    /// The wanted objects of the archive of a backup, which is in this snapshot.
+    async fn objects(
+        &self,
+        backup: String,
+        snapshot: String,
+        wants: Wanted,
+    ) -> Result<Vec<Object>, Error>;
     /// Stores an archive of the cluster's objects.
     async fn add(&self, file: Box<dyn Read + Send>, new: NewSnapshot) -> Result<Snapshot, Error>;
     /// Removes those of the snapshots that exist.
@@ -107,7 +118,7 @@ async fn patiently<T: Send + 'static>(
     let done = blocking(move |progress| {
         let patience = Patience {
             progress: progress.clone(),
-            on_wait: |error| tracing::warn!(%error, "the leader waits for the backup target"),
+            on_wait: |error| tracing::warn!(%error, "the server waits for the backup target"),
         };
         work(&patient(&at, patience), &name, progress)
     });
@@ -176,9 +187,23 @@ impl Repository for Opened {
         Ok(self.call(move |it, _| it.snapshot(&id)).await?.into())
     }
 
-    async fn verify(&self, id: String) -> Result<(), Error> {
-        self.call(move |it, progress| verify_snapshot(it, &id, 0, progress).map(drop))
+    async fn verify(&self, id: String, bytes: u64) -> Result<u64, Error> {
+        self.call(move |it, progress| verify_snapshot(it, &id, bytes, progress))
             .await
+    }
+
+    async fn objects(
+        &self,
+        id: String,
+        snapshot: String,
+        wants: Wanted,
+    ) -> Result<Vec<Object>, Error> {
+        let read = self.call(move |it, _| {
+            let wants =
+                |it: &pontoon_archive::Object| wants([&it.resource, &it.namespace, &it.name]);
+            Ok(catalog::read_objects(it, (&id, &snapshot), wants))
+        });
+        read.await?
     }
 
     async fn add(&self, file: Box<dyn Read + Send>, new: NewSnapshot) -> Result<Snapshot, Error> {

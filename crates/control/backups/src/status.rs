@@ -201,7 +201,7 @@ fn claim(
     all: &Circumstances<'_>,
 ) -> Option<wire::ClaimBackup> {
     let (path, uid) = (object.key.path(), &*object.meta.uid);
-    let restore = records::get::<Restore>(view, &path).filter(|it| it.claim_uid == uid);
+    let restore = records::restore(view, &path).filter(|it| it.claim_uid == uid);
     let subject = claims::subject(view, object);
     if restore.is_none() && subject.is_none() {
         return None;

@@ -4,7 +4,7 @@ use crate::catalog::{self, Catalog, OBJECTS};
 use crate::context::{Context, blocking};
 use crate::error::conflict;
 use crate::limits::{EVERY_RANGE_SECONDS, EVERY_SECONDS, KEPT_BACKUPS, RECORDS_PER_WRITE};
-use crate::records::{self, Backup, Job, ONLY, Restore, Series, Setting, Stage, State};
+use crate::records::{self, Backup, Job, ONLY, Series, Setting, Stage, State};
 use crate::retention::Retention;
 use crate::{Error, service, status};
 use pontoon_objects::Draft;
@@ -13,6 +13,7 @@ use pontoon_repository::{FileKind, Progress, Repository, S3Access, StoreError, T
 use pontoon_state::records::Record as _;
 use pontoon_state::{View, Write, level};
 use pontoon_wire::internal::pontoon::v1 as wire;
+use std::collections::BTreeSet;
 
 /// The level from which on all servers know virtual-hosted buckets and their own credentials.
 const S3_SETTINGS_LEVEL: u32 = level::REPLICATED_VOLUMES;
@@ -252,7 +253,7 @@ pub(crate) async fn remove(context: &Context) -> Result<(), Error> {
 }
 
 fn check_no_restores(view: &View) -> Result<(), Error> {
-    match Restore::all(view).find(|(_, it)| it.stage != Stage::GivenUp) {
+    match records::restores(view).find(|(_, it)| it.stage != Stage::GivenUp) {
         None => Ok(()),
         Some((path, _)) => Err(Error::Refused(format!(
             "PVC {path} is being restored from the present target: wait for that with \
@@ -306,7 +307,14 @@ async fn replace_records(
     setting: Option<&Setting>,
     puts: Vec<Write>,
 ) -> Result<(), Error> {
-    let removals = removals(&*context.replica.read().await?);
+    let view = context.replica.read().await?;
+    // Restores go on: their jobs stay, and a series is never missing for a moment.
+    let written = BTreeSet::from_iter(puts.iter().map(Write::key));
+    let fills = |name: &str| records::get::<Job>(&view, name).is_some_and(|it| it.fill.is_some());
+    let mut removals = removals(&view);
+    removals
+        .retain(|it| !(written.contains(it.key()) || setting.is_some() && fills(&it.key().name)));
+    drop(view);
     for writes in removals
         .chunks(RECORDS_PER_WRITE)
         .chain(puts.chunks(RECORDS_PER_WRITE))

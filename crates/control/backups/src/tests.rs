@@ -19,7 +19,7 @@ mod rounds;
 pub(crate) mod stage;
 mod terminating;
 
-use crate::records::{self, Backup, Job, Restore, Series};
+use crate::records::{self, Backup, Job, Series};
 use crate::service::ForNodes;
 use futures::{StreamExt as _, TryStreamExt as _};
 use mishaps::backed_up;
@@ -240,9 +240,8 @@ async fn a_claim_binds_to_its_restored_volume_only_after_the_old_pod_has_ended()
         "pv-a"
     );
     let job = stage.end(open, "").await;
-    let waiting = |view: &_| {
-        records::get::<Restore>(view, "shop/a").filter(|it| it.waiting.contains("must end"))
-    };
+    let waiting =
+        |view: &_| records::restore(view, "shop/a").filter(|it| it.waiting.contains("must end"));
     stage.until(waiting).await;
     let claim = stage.get("persistentvolumeclaims", "shop", "a");
     assert_eq!(
@@ -257,8 +256,17 @@ async fn a_claim_binds_to_its_restored_volume_only_after_the_old_pod_has_ended()
 
     stage.remove("pods", "shop", "p");
     stage
-        .until(|view| Restore::all(view).count() + Job::all(view).count() == 0)
+        .until(|view| records::restores(view).count() + Job::all(view).count() == 0)
         .await;
     assert_eq!(bytes(), "1048576");
     assert!(stage.get("persistentvolumes", "", "pv-a")["metadata"]["deletionTimestamp"].is_null());
+}
+
+/// What the restore of a cluster would give a PVC.
+pub(crate) fn source_of(
+    view: &pontoon_state::View,
+    path: &str,
+    volume: &k8s_openapi::api::core::v1::PersistentVolume,
+) -> records::Source {
+    crate::restore::copies::of_cluster(view, "9")[path].source(path, volume)
 }

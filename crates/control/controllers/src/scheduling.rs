@@ -1,6 +1,7 @@
 //! Feeds the scheduler from the change feed, and turns its decisions into bindings and
 //! explanations.
 
+mod arrivals;
 mod prebinding;
 mod preemption;
 mod prefetched;
@@ -40,6 +41,7 @@ pub struct Scheduling {
     queue: Queue,
     claimants: Claimants,
     allocator: Allocator,
+    arrivals: arrivals::Arrivals,
     preemption: preemption::Preemption,
     prefetched: prefetched::Prefetched,
     last: Option<Box<Replica>>,
@@ -54,6 +56,7 @@ impl Scheduling {
             queue: Queue::new(),
             claimants: Claimants::default(),
             allocator: Allocator::default(),
+            arrivals: arrivals::Arrivals::default(),
             preemption: preemption::Preemption::default(),
             prefetched: prefetched::Prefetched::default(),
             last: None,
@@ -69,6 +72,7 @@ impl Scheduling {
                 scheduling.set(object);
             }
         }
+        scheduling.read_arrivals(view);
         for pod in view.of::<Pod>().list(None) {
             scheduling.set_replica(pod.key(), pod.meta(), pod.summary(), || pod.object());
         }
@@ -79,6 +83,7 @@ impl Scheduling {
     pub fn observe(&mut self, change: &Change) {
         self.claimants.observe(change);
         self.allocator.observe(change, &mut self.queue);
+        self.arrivals.observe(change);
         if self.is_own_binding(change) {
             return;
         }
@@ -240,7 +245,7 @@ impl Scheduling {
     /// Whether a round would do anything.
     #[must_use]
     pub fn has_work(&self) -> bool {
-        self.queue.due() > 0 || self.claimants.has_work()
+        self.queue.due() > 0 || self.claimants.has_work() || self.arrivals.is_stale
     }
 
     /// How many pods wait, those in the middle of being bound included.
@@ -278,6 +283,10 @@ impl Scheduling {
     pub fn read_claims(&mut self, view: &View) {
         self.claimants
             .resolve(view, &mut self.cluster, &mut self.queue);
+        if self.arrivals.is_stale {
+            self.read_arrivals(view);
+        }
+        self.keep_room();
         self.allocator.begin(view, &self.cluster, &mut self.queue);
     }
 

@@ -40,6 +40,11 @@ impl Fenced {
         self.term
     }
 
+    /// For code that any server runs. Its caller must fence each request.
+    pub fn writer(&self) -> pontoon_objects::Writer {
+        self.runner.writer.clone()
+    }
+
     /// [`pontoon_objects::Writer::write`] in this term.
     pub async fn write<T: Send>(
         &self,

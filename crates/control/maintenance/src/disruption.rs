@@ -3,7 +3,8 @@
 use crate::limits::{PLACEMENT_PREVIEWS, WARNINGS};
 use crate::run::{Goal, Run};
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_objects::disruption::Budget;
+use pontoon_drain::internal as drain;
+use pontoon_objects::internal::operation::split;
 use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{Owner, Stored, View};
 use pontoon_successors::internal::{may_have_spare, shutdown::replaceable};
@@ -12,6 +13,22 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The PDBs that do not let all ready pods of a node stop at once.
 pub(crate) fn exceeded_budgets(view: &View, run: &Run, node: &str) -> Vec<String> {
     exceeded(view, run, node, &serving(view, node), &mut BTreeMap::new())
+}
+
+/// The restore or move that a node's turn waits for. An upgrade stops no pod, so it waits only for
+/// one that has.
+pub(crate) fn awaited_operation(view: &View, run: &Run, node: &str) -> Option<String> {
+    let (path, operation) = drain::operations_on(view, node)
+        .into_iter()
+        .find(|(path, it)| {
+            let concerns = match run.goal {
+                Goal::Reboot => true,
+                Goal::Upgrade => it.has_stopped_pods(view, path),
+                Goal::Undo | Goal::Finish => false,
+            };
+            concerns && !run.ignored_namespaces.contains(split(path).0)
+        })?;
+    Some(format!("PVC {path}, which {operation}"))
 }
 
 /// The Jobs that a reboot of the node waits for.
@@ -120,28 +137,15 @@ fn exceeded(
     pods: &[Stored<'_, Pod>],
     allowances: &mut BTreeMap<String, usize>,
 ) -> Vec<String> {
-    let mut stopping = BTreeMap::<String, usize>::new();
-    for pod in pods {
-        if run.ignored_namespaces.contains(&*pod.key().namespace) {
-            continue;
-        }
-        let object = pod.object();
-        for budget in Budget::of(view, &object) {
-            let name = format!("{}/{}", budget.key.namespace, budget.key.name);
-            allowances
-                .entry(name.clone())
-                .or_insert_with(|| budget.count(view).map_or(0, |it| it.allowed()));
-            *stopping.entry(name).or_default() += 1;
-        }
-    }
-    let mut exceeded = Vec::new();
-    for (name, count) in stopping {
-        let allowed = allowances[&name];
-        if count > allowed {
-            exceeded.push(format!("PodDisruptionBudget {name}, which lets {allowed} of its {count} pods on {node} stop"));
-        }
-    }
-    exceeded
+    let pods = pods.iter().copied();
+    let pods = pods.filter(|it| !run.ignored_namespaces.contains(&*it.key().namespace));
+    let exceeded = drain::exceeded_budgets(view, pods, allowances).into_iter();
+    let sentence = |(name, allowed, count)| {
+        format!(
+            "PodDisruptionBudget {name}, which lets {allowed} of its {count} pods on {node} stop"
+        )
+    };
+    exceeded.map(sentence).collect()
 }
 
 fn serving<'a>(view: &'a View, node: &str) -> Vec<Stored<'a, Pod>> {

@@ -48,6 +48,8 @@ pub(crate) struct Observation {
     /// Those of [`watched`], by their index.
     pub(crate) machines: BTreeMap<usize, MachineStatus>,
     pub(crate) cordoned: BTreeSet<String>,
+    /// The restore or move that each queued node must wait for.
+    pub(crate) operations: BTreeMap<String, String>,
     pub(crate) answers: Answers,
 }
 
@@ -257,6 +259,14 @@ impl<'a> Step<'a> {
         };
         if self.run.needs_backup {
             return self.back_up();
+        }
+        let seen = self.seen;
+        if let Some(operation) = batch
+            .iter()
+            .find_map(|at| seen.operations.get(&self.name(*at)))
+        {
+            self.wait(operation.clone());
+            return Ok(());
         }
         if !self.may_restart(first) || !self.has_no_new_fault()? {
             return Ok(());

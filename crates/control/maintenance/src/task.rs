@@ -1,5 +1,6 @@
 //! The leader's task: it observes, takes a step, stores the run and carries out the effects.
 
+use crate::disruption::awaited_operation;
 use crate::limits::{CANARIES, IDLE_PERIOD, STEP_PERIOD};
 use crate::run::{Cause, Goal, Machine, Run, Stage, State};
 use crate::step::{self, Answers, Backup, Effect, Faults, MachineStatus, Observation, Timers};
@@ -7,6 +8,7 @@ use crate::store::{self, Revisions};
 use crate::updaters::{Endpoint, Replies, Updaters, endpoints};
 use futures::future::join_all;
 use pontoon_leader::internal::{Fenced, Next, StepError, Task, async_trait};
+use pontoon_objects::internal::OwnStore;
 use pontoon_objects::{Origin, Request, Start, User, respond};
 use pontoon_release::internal::{Action, Order};
 use pontoon_state::{Replica as _, Transaction};
@@ -14,6 +16,7 @@ use pontoon_successors::internal::prepare_drain;
 use pontoon_volume_control::internal::prepare_replicas;
 use pontoon_world::World;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// What a run asks of the cluster as an administrator would.
 #[async_trait]
@@ -139,6 +142,20 @@ impl MaintenanceTask {
         )
     }
 
+    fn own_store(&self) -> OwnStore {
+        let (world, term) = (self.world.clone(), self.store.term());
+        OwnStore {
+            replica: Arc::new(self.store.clone()),
+            writer: self.store.writer(),
+            world: world.clone(),
+            request: Arc::new(move || {
+                let mut request = Request::of_controller("maintenance", Origin::Controller, &world);
+                request.fence = Some(term);
+                request
+            }),
+        }
+    }
+
     /// If the records have changed meanwhile, it writes nothing, and the next step reads them.
     async fn put(&self, run: &Run) -> Result<(), StepError> {
         _ = self
@@ -220,7 +237,14 @@ impl MaintenanceTask {
                 && (chooses || it.is_in_progress())
                 && store::is_cordoned(&view, &it.name)
         });
+        let queued = run
+            .machines
+            .iter()
+            .filter(|it| chooses && it.stage == Stage::Queued);
+        let operations = queued
+            .filter_map(|it| Some((it.name.clone(), awaited_operation(&view, run, &it.name)?)));
         Observation {
+            operations: operations.collect(),
             now: self.world.clock().monotonic(),
             leader: self.updaters.others.me(),
             unhealthy_voters: voters
@@ -255,9 +279,10 @@ impl MaintenanceTask {
                 }
                 Effect::Drain(at) => {
                     let node = &run.machines[at].name;
-                    let mut pods = Box::pin(prepare_drain(&self.store, &self.world, node)).await?;
+                    let mut pods = Box::pin(prepare_drain(&self.own_store(), node, None)).await?;
                     pods.retain(|it| !run.ignored_namespaces.contains(&it.namespace));
                     let mut holdups: Vec<_> = pods.iter().map(ToString::to_string).collect();
+                    holdups.extend(awaited_operation(&self.store.view(), run, node));
                     holdups.extend(self.api.visitors(&self.store.view(), node));
                     holdups.extend(crate::disruption::exceeded_budgets(
                         &self.store.view(),

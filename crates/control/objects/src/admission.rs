@@ -19,7 +19,6 @@ mod classes;
 pub(crate) mod client_events;
 pub mod cluster_defaults;
 mod configured;
-mod cordons;
 mod critical;
 mod devices;
 pub mod encryption;
@@ -29,6 +28,7 @@ mod folders;
 mod host_image;
 mod lifecycle;
 mod limit_ranges;
+mod local_data;
 mod network_policies;
 mod node_paths;
 mod pod_resize;
@@ -113,8 +113,8 @@ const VALIDATIONS: &[Validation] = &[
     pod_security::validate,
     host_image::validate,
     pod_resize::validate,
+    local_data::validate,
     // These only warn.
-    cordons::validate,
     network_policies::validate,
     node_paths::validate,
     runtimes::validate,

@@ -22,6 +22,7 @@ mod revive;
 pub(crate) mod runs;
 mod steps;
 mod subjects;
+mod switch;
 mod write;
 
 pub use attribution::Attribution;

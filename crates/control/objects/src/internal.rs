@@ -21,6 +21,9 @@ pub mod memory {
 pub mod namespaces {
     pub use crate::namespaces::*;
 }
+pub mod operation {
+    pub use crate::volumes::operation::*;
+}
 pub mod prefetch {
     pub use crate::prefetch::*;
 }
@@ -50,5 +53,7 @@ pub use crate::quota::rules::Quota;
 pub use crate::target::{core_target, key_target};
 pub use crate::unreadable::{find_readable, readable};
 pub use crate::volumes::USED_BYTES;
+pub use crate::volumes::inventory::{Data, data_on};
+pub use crate::volumes::retention::Retention;
 pub use crate::write::own::OwnStore;
 pub use pontoon_types::internal::container_dns;

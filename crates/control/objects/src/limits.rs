@@ -148,3 +148,6 @@ pub(crate) const ROLLBACK_BYTES: usize = 512 << 10;
 
 /// Letters and digits in a row that count as a random key. Few words or names with digits are as long.
 pub(crate) const RANDOM_KEY_CHARS: usize = 20;
+
+/// Volumes and paths that the deletion of a node names. A write has few warnings.
+pub(crate) const NAMED_DATA: usize = 8;

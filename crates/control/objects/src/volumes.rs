@@ -1,15 +1,20 @@
 //! What controllers and the sessions of nodes must agree on about local volumes: which of them are
 //! kept after their claim, and which take room on a node's disk.
 
+pub(crate) mod inventory;
+pub(crate) mod operation;
 #[doc(hidden)]
 pub(crate) mod replication;
+pub(crate) mod retention;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{CLAIMS, VOLUMES, annotation, capacity, local};
+use pontoon_state::seeded::{VolumeBug, makes_volume_bug};
 use pontoon_state::{Key, Object, Transaction, View, encode};
 use replication::ReplicatedVolume;
+use retention::Retention;
 
 /// The annotation of a volume that has released its unused disk space for a restore: about what it
 /// still takes.
@@ -44,15 +49,10 @@ pub fn owner(view: &View, volume: &PersistentVolume) -> Option<Key> {
 /// When the claim went, if the volume is only kept, and may be given up for a full disk.
 #[must_use]
 pub fn kept_since(view: &View, volume: &PersistentVolume) -> Option<Timestamp> {
-    let status = volume.status.as_ref()?;
-    // The status lags behind a new binding, and behind the removal of `claimRef`.
-    let is_kept = status.reason.as_deref() == Some(KEPT)
-        && status.phase.as_deref() == Some("Released")
-        && local::takes_data_along(volume)
-        && volume.spec.as_ref()?.claim_ref.as_ref()?.uid.is_some()
-        && owner(view, volume).is_none();
-    let since = status.last_phase_transition_time.as_ref()?;
-    is_kept.then_some(since.0)
+    match Retention::of(view, volume) {
+        Retention::Kept(since) => Some(since),
+        _ => None,
+    }
 }
 
 /// The writes by which the kept volumes of a restored cluster never expire. Such a volume may have
@@ -82,6 +82,7 @@ pub fn left_on(view: &View, node: &str) -> Option<i64> {
     let sizes = volumes
         .filter_map(|volume| volume.decode::<PersistentVolume>().ok())
         .filter(|it| local::is_local(it) && replication::enforces_size(it))
+        .filter(|it| !makes_volume_bug(VolumeBug::KeptDataIsFree) || kept_since(view, it).is_none())
         .map(|it| reserved(view, &it));
     let secondaries = ReplicatedVolume::on_node(view, node)
         .into_iter()

@@ -373,6 +373,24 @@ impl<'a> Draft<'a> {
         }
     }
 
+    /// Has the history list the write of an object under the name of the user who asked for it.
+    #[doc(hidden)]
+    pub fn attribute(&mut self, key: &Key, author: pontoon_state::journal::Author) {
+        let mut writes = self.transaction.writes.iter();
+        if let Some(write) = writes.rposition(|it| it.key() == key) {
+            self.recording.attribute(author, write);
+        }
+    }
+
+    /// Keeps writes out of the history that only follow from the caller's own.
+    #[doc(hidden)]
+    pub fn unrecorded<T>(&mut self, write: impl FnOnce(&mut Self) -> T) -> T {
+        let recording = std::mem::take(&mut self.recording);
+        let result = write(self);
+        self.recording = recording;
+        result
+    }
+
     /// Requires that an object has not changed.
     pub fn require(&mut self, object: &Object) {
         let unchanged = Precondition::Revision(object.key.clone(), object.revision);

@@ -18,7 +18,7 @@ pub mod internal {
     pub use crate::prefetch::driver::run_prefetches;
     pub use crate::prefetch::{Departure, Holdup, prefetch_for_drain};
     pub use crate::puller::{PullError, Puller};
-    pub use crate::spares::{may_have_spare, prepare_drain};
+    pub use crate::spares::{Leaving, may_have_spare, prepare_drain, spare_of};
 
     pub mod limits {
         pub use crate::limits::*;

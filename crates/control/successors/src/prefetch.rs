@@ -33,6 +33,8 @@ pub struct Holdup {
     pub message: String,
     /// Whether a pull has failed. It is tried again.
     pub has_failed: bool,
+    /// The name of the spare that it waits for. Empty if it has none.
+    pub spare: String,
 }
 
 impl Holdup {
@@ -42,6 +44,7 @@ impl Holdup {
             pod: pod.key().name.to_string(),
             message,
             has_failed,
+            spare: String::new(),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Prepares the drain of a node for a task of the leader: a spare for each pod of which two may run,
-//! and the images for all others. The successor controller ends what a spare begins.
+//! Prepares the drain of a node: a spare for each pod of which two may run, and the images for all
+//! others. The successor controller ends what a spare begins.
 
 use crate::admission::{controller_request, is_transient};
 use crate::placement::{controller_reference, pod_of};
@@ -11,47 +11,78 @@ use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use pontoon_api::Resource as _;
 use pontoon_api::internal::surge::{self, may_run_twice};
 use pontoon_api::pod_metadata::SUCCESSOR;
-use pontoon_leader::internal::Fenced;
-use pontoon_objects::internal::core_target;
 use pontoon_objects::internal::readable;
+use pontoon_objects::internal::{OwnStore, core_target};
 use pontoon_objects::{Draft, Start, Stop, VerbError};
-use pontoon_state::{Key, Replica as _, Stored, View};
-use pontoon_world::World;
+use pontoon_state::{Key, Stored, View};
 use serde_json::json;
 
-/// Gives the pods of a cordoned node that must not stop yet. Call it until there are none.
+/// A pod that is to leave its node, and what must be ready first.
+#[derive(Debug, Clone)]
+pub struct Leaving {
+    /// Its uid.
+    pub uid: String,
+    /// A spare, if two may run.
+    pub wants_spare: bool,
+    /// Without a spare, its images on the node that its replacement will get.
+    pub wants_images: bool,
+}
+
+/// Gives those pods of a cordoned node that must not stop yet. Call it until there are none. Without
+/// a list, all pods leave.
 pub async fn prepare_drain(
-    store: &Fenced,
-    world: &World,
+    store: &OwnStore,
     node: &str,
+    leaving: Option<&[Leaving]>,
 ) -> Result<Vec<Holdup>, VerbError> {
+    let request = || {
+        let mut request = controller_request(&store.world);
+        request.fence = (store.request)().fence;
+        request
+    };
     let (mut holdups, mut pods) = (Vec::new(), Vec::new());
-    let serving = keys_and_uids(&store.view(), node);
+    let serving = keys_and_uids(&store.replica.view(), node);
     for (key, uid) in serving {
+        let (wants_spare, wants_images) =
+            match leaving.map(|all| all.iter().find(|it| it.uid == uid)) {
+                None => (true, true),
+                Some(Some(it)) => (it.wants_spare, it.wants_images),
+                Some(None) => continue,
+            };
         let step = |draft: &mut Draft<'_>| ensure_spare(draft, &key);
-        let written = store
-            .write(controller_request(world), Start::Newest, step)
-            .await;
-        match written.map(|it| it.result) {
+        let spare = match wants_spare {
+            true => store
+                .writer
+                .write(request(), Start::Newest, step)
+                .await
+                .map(|it| it.result),
+            false => Ok(None),
+        };
+        match spare {
             Ok(Some(holdup)) => holdups.push(holdup),
             Err(error) if is_transient(&error) => return Err(error),
             // A quota or a policy may refuse the spare.
-            Ok(None) | Err(_) => pods.push(uid),
+            Ok(None) | Err(_) => pods.extend(wants_images.then_some(uid)),
         }
     }
-    let departure = Departure {
-        node,
-        pods,
-        to: None,
-    };
+    let to = None;
+    let departure = Departure { node, pods, to };
     let step = |draft: &mut Draft<'_>| Ok(departure.request(draft));
     holdups.extend(
         store
-            .write(controller_request(world), Start::Newest, step)
+            .writer
+            .write(request(), Start::Newest, step)
             .await?
             .result,
     );
     Ok(holdups)
+}
+
+/// The spare that waits to take the place of a pod.
+#[must_use]
+pub fn spare_of<'v>(view: &'v View, pod: Stored<'_, Pod>) -> Option<Stored<'v, Pod>> {
+    let mut owned = view.of::<Pod>().owned_by(&pod.meta().uid).filter(is_active);
+    owned.find(|it| it.meta().labels.contains_key(SUCCESSOR))
 }
 
 /// Whether [`prepare_drain`] would create a spare for this pod.
@@ -73,8 +104,7 @@ fn ensure_spare(draft: &mut Draft<'_>, key: &Key) -> Result<Option<Holdup>, Stop
     let Some((pod, manifest)) = pod.and_then(|it| Some((it, manifest(view, it)?))) else {
         return Ok(None);
     };
-    let mut owned = view.of::<Pod>().owned_by(&pod.meta().uid).filter(is_active);
-    let (name, failure) = match owned.find(|it| it.meta().labels.contains_key(SUCCESSOR)) {
+    let (name, failure) = match spare_of(view, pod) {
         Some(spare) if spare.meta().node.is_none() && !is_starting(&spare) => return Ok(None),
         Some(spare) => (spare.key().name.clone(), pull_failure(spare)),
         None => {
@@ -86,7 +116,10 @@ fn ensure_spare(draft: &mut Draft<'_>, key: &Key) -> Result<Option<Holdup>, Stop
         Some(why) => format!("its spare {name} lacks an image: {why}"),
         None => format!("its spare {name} has not taken over yet"),
     };
-    Ok(Some(Holdup::new(pod, message, failure.is_some())))
+    Ok(Some(Holdup {
+        spare: name.to_string(),
+        ..Holdup::new(pod, message, failure.is_some())
+    }))
 }
 
 fn pull_failure(pod: Stored<'_, Pod>) -> Option<String> {

@@ -1,6 +1,17 @@
-//! Limits of moves and replicas.
+//! Limits of operations, moves and replicas.
 
 use std::time::Duration;
+
+/// While new nodes join a restored cluster, the volumes of a lost node wait for a node of their own.
+/// After this time without a join they share one.
+pub(crate) const JOINS_SETTLE: Duration = Duration::from_secs(60);
+
+/// How long a node keeps room for pods after their volumes have come. A workload may have been scaled
+/// down meanwhile.
+pub(crate) const ARRIVAL: Duration = Duration::from_secs(120);
+
+/// How long a restore that was given up stays, so that `why` can tell of it.
+pub(crate) const GIVEN_UP: Duration = Duration::from_secs(3_600);
 
 /// Moves that copy at once. They share the leader's network and the disks of their nodes.
 pub(crate) const MOVES_AT_ONCE: usize = 4;
@@ -8,12 +19,6 @@ pub(crate) const MOVES_AT_ONCE: usize = 4;
 /// How often the leader looks for moves and writes their progress, and how long a client waits for
 /// news of one.
 pub(crate) const MOVE_POLL: Duration = Duration::from_secs(1);
-
-/// How long a move waits for the replacement of an evicted pod. That of a finished Job never comes.
-pub(crate) const MOVE_REPLACEMENT: Duration = Duration::from_secs(5);
-
-/// How often it looks for that pod. This adds to the downtime.
-pub(crate) const MOVE_REPLACEMENT_POLL: Duration = Duration::from_millis(50);
 
 /// Passes of a move while its pods run. A volume that changes faster than it is copied gains nothing
 /// from more.
@@ -75,3 +80,6 @@ pub(crate) const REPLICA_PULLS_PER_NODE: usize = 2;
 
 /// A registry that hangs must not keep a node from its other pulls.
 pub(crate) const REPLICA_PULL_TURN: Duration = Duration::from_secs(900);
+
+/// Volumes that were released at most this far apart left their pod together. A change of leader fits in.
+pub(crate) const SAME_SWITCH_SECONDS: u64 = 30;

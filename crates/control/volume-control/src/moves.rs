@@ -1,16 +1,12 @@
-//! Moves of local volumes between nodes.
+//! Moves of local volumes between nodes: the operations whose data comes from a node.
 //!
-//! A move is a record. The leader copies its volumes while their pods run, evicts the pods, copies
-//! the rest, and gives the claims their new volumes. `steps` has these transactions, `choice` says
-//! what moves where, and `driver` has the effects. Claims show the state in the
-//! conditions `Moving` and `MoveError`, which the scheduler and the nodes obey.
+//! The leader copies the volumes while their pods run, evicts the pods, and copies the rest. `choice`
+//! says what moves, `steps` has the transactions, and `driver` the effects. A move has the name of its
+//! first volume.
 //!
 //! Invariants:
-//! - one transaction hands all claims of a move over, and another one abandons it; only one of the
-//!   two can commit;
-//! - the hand-over follows a last pass from sealed sources, which the destination has verified;
-//! - each attempt has volumes of its own, so a former leader writes to none that counts;
-//! - a move orders no deletion of a copy. A restored record may name one that is in use.
+//! - the switch follows a last pass from sealed sources, which the destination has verified;
+//! - each attempt has volumes of its own, so a former leader writes to none that counts.
 
 mod choice;
 mod driver;
@@ -21,144 +17,82 @@ mod tests;
 pub use driver::run_moves;
 
 use crate::limits::MOVE_POLL;
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
-use pontoon_api::Revision;
-use pontoon_api::volume;
-use pontoon_objects::internal::readable;
-use pontoon_objects::internal::replication;
-use pontoon_objects::internal::{OwnStore, find_readable};
-use pontoon_objects::summaries::PodSummary;
+use crate::operations::{Step, users};
+use pontoon_objects::internal::OwnStore;
+use pontoon_objects::internal::operation::{self, Member, Operation, Purpose, Stage, split};
 use pontoon_objects::{Draft, Start, Stop, VerbError};
-use pontoon_state::records::Record;
-use pontoon_state::{Key, Replica, Stored, View, level};
-use pontoon_wire::internal::pontoon::v1::{self as wire, StartMovesRequest, VolumeMove};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use pontoon_state::{Replica, View, level};
+use pontoon_wire::internal::pontoon::v1::{StartMovesRequest, VolumeMove, volume_move};
 
-/// The record of a move. Its name is that of its first volume.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Move {
-    namespace: String,
-    from: String,
-    to: String,
-    parts: Vec<Part>,
-    stage: Stage,
-    grace_seconds: Option<i64>,
-    /// What it waits for, or why it has failed. When it is done, what keeps its pods Pending.
-    problem: String,
-    done_bytes: u64,
-    total_bytes: u64,
+/// What an order does about PVCs that something else has locked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Locked {
+    /// No move begins.
+    Refuse,
+    /// The others begin. The caller waits, and comes again.
+    Skip,
 }
 
-/// One claim of a move.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Part {
-    claim: String,
-    claim_uid: String,
-    source: String,
-    capacity_bytes: u64,
-    /// The volume that the present attempt fills. Empty before the first.
-    copy: String,
+fn all(view: &View) -> Vec<Vec<Member>> {
+    let mut groups = Operation::groups(view);
+    groups.retain(|it| it[0].1.purpose == Purpose::Move);
+    groups
 }
 
-/// It only moves forward. A record stays until its node is uncordoned.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-enum Stage {
-    Copying,
-    Stopped,
-    Done,
-    Failed,
+fn find(view: &View, name: &str) -> Option<Vec<Member>> {
+    let named = all(view).into_iter().filter(|it| it[0].1.group == name);
+    named.min_by_key(|it| it[0].1.is_over())
 }
 
-impl Record for Move {
-    const RESOURCE: &'static str = "volumemoves.pontoon";
-    const KIND: &'static str = "VolumeMove";
-}
-
-impl Move {
-    const fn is_over(&self) -> bool {
-        matches!(self.stage, Stage::Done | Stage::Failed)
-    }
-
-    fn name(&self) -> &str {
-        self.parts.first().map_or("", |part| &part.source)
-    }
-
-    fn claim_key(&self, part: &Part) -> Key {
-        Key::of::<PersistentVolumeClaim>(&self.namespace, &part.claim)
-    }
-
-    /// The pods that name one of its claims, with or without a node.
-    fn users<'a>(&self, view: &'a View) -> Vec<(Stored<'a, Pod>, Pod)> {
-        let is_ours = |name: &str| self.parts.iter().any(|part| part.claim == name);
-        let pods = claimants(view, &self.namespace, is_ours);
-        pods.filter(|(_, pod)| claim_names(pod).iter().any(|name| is_ours(name)))
-            .collect()
-    }
-
-    fn shown(&self, revision: Revision) -> VolumeMove {
-        let stage = match self.stage {
-            Stage::Copying => wire::volume_move::Stage::Copying,
-            Stage::Stopped => wire::volume_move::Stage::Stopped,
-            Stage::Done => wire::volume_move::Stage::Done,
-            Stage::Failed => wire::volume_move::Stage::Failed,
-        };
-        VolumeMove {
-            name: self.name().to_owned(),
-            namespace: self.namespace.clone(),
-            claims: self.parts.iter().map(|part| part.claim.clone()).collect(),
-            pods: Vec::new(),
-            from: self.from.clone(),
-            to: self.to.clone(),
-            stage: stage.into(),
-            problem: self.problem.clone(),
-            capacity_bytes: self.parts.iter().map(|part| part.capacity_bytes).sum(),
-            done_bytes: self.done_bytes,
-            total_bytes: self.total_bytes,
-            revision: revision.0,
-        }
+fn shown(view: &View, group: &[Member]) -> VolumeMove {
+    let (path, first) = &group[0];
+    let (stage, problem) = match first.stage {
+        Stage::Stopped => (volume_move::Stage::Stopped, &first.waiting),
+        Stage::Done => (volume_move::Stage::Done, &first.waiting),
+        Stage::GivenUp => (volume_move::Stage::Failed, &first.error),
+        _ => (volume_move::Stage::Copying, &first.waiting),
+    };
+    let names = [path, &first.group];
+    let records = operation::RESOURCES.iter().zip(names);
+    let records = records.filter_map(|(resource, name)| view.find(resource, "", name));
+    VolumeMove {
+        name: first.group.clone(),
+        namespace: split(path).0.to_owned(),
+        claims: group
+            .iter()
+            .map(|(path, _)| split(path).1.to_owned())
+            .collect(),
+        pods: Vec::new(),
+        from: first.former_node.clone(),
+        to: first.destination().to_owned(),
+        stage: stage.into(),
+        problem: problem.clone(),
+        capacity_bytes: group
+            .iter()
+            .map(|(_, it)| it.source.capacity.unsigned_abs())
+            .sum(),
+        done_bytes: first.progress[0],
+        total_bytes: first.progress[1],
+        revision: records.map(|it| it.revision.0).max().unwrap_or(0),
     }
 }
 
-fn volume_key(name: &str) -> Key {
-    Key::of::<PersistentVolume>("", name)
-}
-
-fn is_replicated(view: &View, part: &Part) -> bool {
-    find_readable::<PersistentVolume>(view, "", &part.source)
-        .is_some_and(|it| replication::requested(&it).is_some())
-}
-
-/// The pods of a namespace that have one of these claims. Only they are decoded.
-fn claimants<'a, F: Fn(&str) -> bool + Copy>(
-    view: &'a View,
-    namespace: &str,
-    is_wanted: F,
-) -> impl Iterator<Item = (Stored<'a, Pod>, Pod)> + use<'a, F> {
-    let has_claims = move |it: Arc<PodSummary>| it.claims.iter().any(|name| is_wanted(name));
-    let pods = view.of::<Pod>().list(Some(namespace));
-    pods.filter(move |pod| readable(pod.summary()).is_some_and(has_claims))
-        .filter_map(|pod| Some((pod, readable(pod.content())?)))
-}
-
-/// The claims of a pod that outlive it.
-fn claim_names(pod: &Pod) -> BTreeSet<String> {
-    let lasting = volume::claims_of(pod).filter(|(source, _)| source.ephemeral.is_none());
-    lasting.map(|(_, name)| name).collect()
+/// A move as clients see it.
+#[must_use]
+pub fn find_move(view: &View, name: &str) -> Option<VolumeMove> {
+    Some(shown(view, &find(view, name)?))
 }
 
 /// Drafts the moves of an order, for the simulation.
 pub fn begin_moves(draft: &mut Draft<'_>, order: &StartMovesRequest) -> Result<(), Stop> {
-    steps::begin(draft, order).map(drop)
+    steps::begin(draft, order, Locked::Refuse).map(drop)
 }
 
 /// Begins the moves from a node, and gives all that run.
 pub async fn start_moves(
     store: &OwnStore,
     order: &StartMovesRequest,
+    locked: Locked,
 ) -> Result<Vec<VolumeMove>, VerbError> {
     let writer = &store.writer;
     if level::of(&*store.replica.read().await?) < level::BACKUPS {
@@ -172,21 +106,29 @@ pub async fn start_moves(
         request
     };
     let cleared = writer.write(request(), Start::Newest, |draft| {
-        let all: Vec<_> = Move::all(draft.view).collect();
-        all.iter()
-            .filter(|(_, it)| it.from == order.node && it.stage == Stage::Failed)
-            .try_for_each(|(name, _)| steps::forget(draft, name))
+        let has_failed =
+            |it: &Operation| it.former_node == order.node && it.stage == Stage::GivenUp;
+        let failed = all(draft.view)
+            .into_iter()
+            .filter(|it| has_failed(&it[0].1));
+        failed
+            .into_iter()
+            .try_for_each(|it| Step::Forget.draft(draft, &it).map(drop))
     });
     cleared.await?;
-    let begun = writer.write(request(), Start::Newest, |draft| steps::begin(draft, order));
+    let begun = writer.write(request(), Start::Newest, |draft| {
+        steps::begin(draft, order, locked)
+    });
     let moves = begun.await?.result;
     let view = store.replica.view();
-    let shown = moves.iter().map(|moving| {
-        let users = moving.users(&view).into_iter();
-        let placed = users.filter(|(pod, _)| pod.meta().node.is_some());
+    let shown = moves.iter().map(|group| {
+        let placed = users(&view, group)
+            .into_iter()
+            .filter(|it| it.meta().node.is_some());
         VolumeMove {
-            pods: placed.map(|(pod, _)| pod.key().name.to_string()).collect(),
-            ..moving.shown(Revision(0))
+            pods: placed.map(|pod| pod.key().name.to_string()).collect(),
+            revision: 0,
+            ..shown(&view, group)
         }
     });
     Ok(shown.collect())
@@ -200,13 +142,14 @@ pub async fn await_move(
 ) -> Result<Option<VolumeMove>, VerbError> {
     let mut view = replica.read().await?;
     let end = tokio::time::Instant::now() + MOVE_POLL;
-    while view
-        .get(&Move::key(name))
-        .is_some_and(|record| record.revision.0 <= after)
-        && let Ok(Some(newer)) =
-            tokio::time::timeout_at(end, replica.reached(view.revision().next())).await
-    {
-        view = newer;
+    loop {
+        let found = find_move(&view, name);
+        if found.as_ref().is_none_or(|it| it.revision > after) {
+            return Ok(found);
+        }
+        match tokio::time::timeout_at(end, replica.reached(view.revision().next())).await {
+            Ok(Some(newer)) => view = newer,
+            _ => return Ok(found),
+        }
     }
-    Ok(Move::find(&view, name).map(|(moving, record)| moving.shown(record.revision)))
 }

@@ -1,10 +1,12 @@
 //! What a node has left to do about its local volumes. It is pure.
 
 use k8s_openapi::api::core::v1::PersistentVolume;
+use pontoon_api::deletion::Options;
 use pontoon_api::volume::{self, local};
 use pontoon_objects::internal::replication::ReplicatedVolume;
-use pontoon_objects::internal::{has_label, readable};
-use pontoon_objects::volumes::{has_parameter, owner};
+use pontoon_objects::internal::{Retention, has_label, key_target, readable};
+use pontoon_objects::volumes::has_parameter;
+use pontoon_objects::{Draft, Stop};
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::internal::node::v1::{VolumeOrder, volume_order::Wish};
 
@@ -23,8 +25,7 @@ pub fn order(view: &View, node: &str, key: &Key) -> Option<(VolumeOrder, Persist
         .iter()
         .any(|name| &**name == local::FINALIZER);
     let wish = match local::confirmed(&volume) {
-        // The phase lags behind a claim that has come back.
-        _ if has_data && local::is_doomed(&volume) && owner(view, &volume).is_none() => {
+        _ if has_data && Retention::of(view, &volume) == Retention::Discarded => {
             // The secondaries go first, because the record goes with the volume.
             if ReplicatedVolume::get(view, &key.name).is_some_and(|it| !it.is_released()) {
                 return None;
@@ -45,6 +46,55 @@ pub fn order(view: &View, node: &str, key: &Key) -> Option<(VolumeOrder, Persist
         enforce_size: has_parameter(&volume, local::ENFORCE_SIZE),
     };
     Some((order, volume))
+}
+
+/// Takes in a node's answer to an order. `directory` is `None` if it has failed. Gives the volume if
+/// the order still stands.
+pub fn report(
+    draft: &mut Draft<'_>,
+    node: &str,
+    done: &VolumeOrder,
+    directory: Option<&str>,
+) -> Result<Option<PersistentVolume>, Stop> {
+    let key = Key::of::<PersistentVolume>("", &done.name);
+    let standing = order(draft.view, node, &key).filter(|(order, _)| order.wish == done.wish);
+    if let Some(directory) = directory.filter(|_| standing.is_some()) {
+        let target = key_target(&key);
+        let current = draft.current(&target)?;
+        let mut object = current.value.clone();
+        let metadata = &mut object["metadata"];
+        if done.wish() != Wish::Delete {
+            metadata["annotations"][local::BYTES] = done.bytes.to_string().into();
+            metadata["annotations"][local::DIRECTORY] = directory.into();
+        } else if let Some(finalizers) = metadata["finalizers"].as_array_mut() {
+            finalizers.retain(|name| name != local::FINALIZER);
+        }
+        draft.amend(&target, &current, object)?;
+    }
+    Ok(standing.map(|(_, volume)| volume))
+}
+
+/// Deletes a volume that is only kept, because the disk of its node is full. Gives it if its deletion
+/// is ordered.
+pub fn give_up(
+    draft: &mut Draft<'_>,
+    node: &str,
+    key: &Key,
+    why: &str,
+) -> Result<Option<PersistentVolume>, Stop> {
+    let object = draft.view.get(key).filter(|it| is_on(it, node));
+    let Some(volume) = object.and_then(|it| readable(it.content())) else {
+        return Ok(None);
+    };
+    match Retention::of(draft.view, &volume) {
+        Retention::Kept(_) if crate::compat::is_for_full_disk(why) => {
+            let target = key_target(key);
+            draft.delete(&target, &draft.current(&target)?, Options::default(), None)?;
+            Ok(Some(volume))
+        }
+        Retention::Discarded => Ok(Some(volume)),
+        _ => Ok(None),
+    }
 }
 
 /// A new primary is asked only when the volume has healed, so that the order delays no pod.

@@ -14,6 +14,9 @@ pub const DAMAGED: &str = "FileSystemError";
 /// The condition of a claim whose plain directory did not get the size that it asks for.
 #[doc(hidden)]
 pub const UNSIZED: &str = "SizeNotEnforced";
+/// The condition of a claim whose volume is not on its node's disk, as after a new installation.
+#[doc(hidden)]
+pub const MISSING: &str = "DataMissing";
 
 /// What a volume is for. Its node keeps this beside the data.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -92,19 +92,59 @@ impl Bug {
     /// The name that selects it.
     #[must_use]
     pub fn name(self) -> String {
-        let mut name = String::new();
-        for letter in format!("{self:?}").chars() {
-            if letter.is_uppercase() && !name.is_empty() {
-                name.push('-');
-            }
-            name.extend(letter.to_lowercase());
-        }
-        name
+        name_of(self)
     }
 }
 
+/// A fault in the handling of volumes. [`Bug`] is released, and cannot grow.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VolumeBug {
+    /// Kept data counts as free space, and is deleted for a new volume.
+    KeptDataIsFree,
+    /// A drain evicts the pod that holds a deleted PVC.
+    DrainSkipsDeletedClaim,
+    /// A drain does not wait for restores, and a restore does not notice a cordon.
+    RestoreIgnoresDrain,
+    /// A restore places volumes without asking what their pods need.
+    RestoreIgnoresRequests,
+}
+
+impl VolumeBug {
+    /// All of them.
+    pub const ALL: [Self; 4] = [
+        Self::KeptDataIsFree,
+        Self::DrainSkipsDeletedClaim,
+        Self::RestoreIgnoresDrain,
+        Self::RestoreIgnoresRequests,
+    ];
+
+    /// The name that selects it.
+    #[must_use]
+    pub fn name(self) -> String {
+        name_of(self)
+    }
+}
+
+fn name_of(bug: impl std::fmt::Debug) -> String {
+    let mut name = String::new();
+    for letter in format!("{bug:?}").chars() {
+        if letter.is_uppercase() && !name.is_empty() {
+            name.push('-');
+        }
+        name.extend(letter.to_lowercase());
+    }
+    name
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Choice {
+    Store(Bug),
+    Volumes(VolumeBug),
+}
+
 #[cfg(feature = "seeded-bugs")]
-static BUILT_IN: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
+static BUILT_IN: std::sync::OnceLock<Choice> = std::sync::OnceLock::new();
 
 /// Selects the fault of this process.
 ///
@@ -112,20 +152,24 @@ static BUILT_IN: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
 /// No fault has this name, another one is selected already, or this program was built without
 /// faults.
 pub fn build_in(name: &str) -> Result<(), String> {
-    let found = Bug::ALL.into_iter().find(|bug| bug.name() == name);
+    let of_store = Bug::ALL.into_iter().find(|bug| bug.name() == name);
+    let of_volumes = VolumeBug::ALL.into_iter().find(|bug| bug.name() == name);
+    let found = of_store
+        .map(Choice::Store)
+        .or(of_volumes.map(Choice::Volumes));
     let bug = found.ok_or_else(|| format!("no known mistake is called {name:?}"))?;
     choose(bug)
 }
 
 #[cfg(feature = "seeded-bugs")]
-fn choose(bug: Bug) -> Result<(), String> {
+fn choose(bug: Choice) -> Result<(), String> {
     BUILT_IN
         .set(bug)
         .map_err(|bug| format!("a mistake is built in already, {bug:?} is not"))
 }
 
 #[cfg(not(feature = "seeded-bugs"))]
-fn choose(bug: Bug) -> Result<(), String> {
+fn choose(bug: Choice) -> Result<(), String> {
     Err(format!(
         "{bug:?} cannot be built in: this program was built without the feature seeded-bugs"
     ))
@@ -135,12 +179,28 @@ fn choose(bug: Bug) -> Result<(), String> {
 #[cfg(feature = "seeded-bugs")]
 #[must_use]
 pub fn makes(bug: Bug) -> bool {
-    BUILT_IN.get() == Some(&bug)
+    BUILT_IN.get() == Some(&Choice::Store(bug))
 }
 
 /// Whether this fault is active: never.
 #[cfg(not(feature = "seeded-bugs"))]
 #[must_use]
 pub const fn makes(_: Bug) -> bool {
+    false
+}
+
+/// As [`makes`].
+#[doc(hidden)]
+#[cfg(feature = "seeded-bugs")]
+#[must_use]
+pub fn makes_volume_bug(bug: VolumeBug) -> bool {
+    BUILT_IN.get() == Some(&Choice::Volumes(bug))
+}
+
+/// As [`makes`]: never.
+#[doc(hidden)]
+#[cfg(not(feature = "seeded-bugs"))]
+#[must_use]
+pub const fn makes_volume_bug(_: VolumeBug) -> bool {
     false
 }

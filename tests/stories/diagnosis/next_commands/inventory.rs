@@ -62,6 +62,7 @@ const TESTED: &[(&str, &str)] = &[
 /// These are not printed as a `Next:` line that a shell can run.
 const NOT_RUNNABLE: &[&str] = &[
     // In evidence or in an error.
+    "annotate pv {} {}={} --overwrite",
     "cluster remove {}",
     "cluster remove {}",
     "cluster token create --role agent --node {}",
@@ -76,6 +77,9 @@ const NOT_RUNNABLE: &[&str] = &[
     "delete node {}",
     "delete node {}",
     "delete pod {} -n {} --force",
+    "delete pod {} -n {} --force",
+    "delete pv {}",
+    "delete pv {}",
     "delete pv {}",
     "drain {} --move-volumes",
     "kubectl annotate namespace {} {}={}",
@@ -89,6 +93,8 @@ const NOT_RUNNABLE: &[&str] = &[
     "restore namespace/{} --backup {} --as NAME",
     "restore node/{}",
     "restore node/{}",
+    "restore pv/{}",
+    "restore pv/{}",
     "restore pvc/{} -n {}",
     "restore pvc/{} -n {}",
     "restore pvc/{} -n {} --hand-over",

@@ -125,7 +125,7 @@ async fn suggested_commands_reach_the_same_cluster() {
     for (line, next) in [
         ("why svc/web", "get pods"),
         ("why", "get pods"),
-        ("drain one", "uncordon one"),
+        ("drain one --force --timeout 1ms", "why pod/web-1"),
         ("cluster check", "uncordon one"),
     ] {
         let done = at

@@ -205,15 +205,13 @@ async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
         let (stays, is_full) = (has_room == Some(true), has_room == Some(false));
         assert_eq!(told.contains("goes without a spare"), is_full, "{told}");
         assert_eq!(told.contains("was not placed (full)"), is_full, "{told}");
-        assert_eq!(told.contains("serves until its spare"), stays, "{told}");
-        assert_eq!(told.contains("was not ready in time"), stays, "{told}");
+        assert_eq!(told.contains("has not taken over yet"), stays, "{told}");
+        assert_eq!(told.contains("replacements are not ready"), stays, "{told}");
         let pod = at.run("get pod web-0 -o json").await.fine();
         assert_eq!(pod.contains("deletionTimestamp"), !stays, "{told}");
         for spare in successors(&at).await {
-            assert!(
-                spare["metadata"]["deletionTimestamp"].is_string(),
-                "{spare}"
-            );
+            let is_deleted = spare["metadata"]["deletionTimestamp"].is_string();
+            assert_eq!(is_deleted, !stays, "{spare}");
         }
     }
 }
@@ -222,7 +220,7 @@ async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
 async fn the_preview_of_a_drain_names_budgets_and_pods_without_room() {
     for (cpu, allowed, expected) in [("1", 2, 0), ("3", 1, 1)] {
         let pointer = "/spec/containers/0/resources/requests/cpu";
-        let at = uneven(&[("Pod", pointer, json!(cpu))]).await;
+        let at = uneven(&[ready_pods(), ("Pod", pointer, json!(cpu))]).await;
         at.cluster
             .put(budget(json!({"maxUnavailable": allowed}), allowed));
         let before = at.cluster.revision();
@@ -246,7 +244,7 @@ async fn a_drain_fails_and_evicts_nothing_while_images_are_missing() {
         // No agent pulls an image or ends a pod, so each drain times out.
         let line = format!("drain n0 --no-spares --timeout 1ms{flag}");
         let told = at.run(&line).await.failed();
-        assert_eq!(told.contains("replacements lack images"), stays, "{told}");
+        assert_eq!(told.contains("images of its replacement"), stays, "{told}");
         assert_eq!(told.contains("--no-prefetch evicts"), stays, "{told}");
         let pod = at.run("get pod web-0 -o json").await.fine();
         assert_eq!(pod.contains("deletionTimestamp"), !stays, "{told}");

@@ -93,7 +93,7 @@ impl DeleteArgs {
         let mut code = exit::OK;
         let mut deleted = Vec::new();
         for subject in subjects {
-            match self.delete(session, &subject).await {
+            match self.delete(session, console, &subject).await {
                 Ok(uid) => {
                     self.tell(console, &subject)?;
                     deleted.push((subject, uid));
@@ -191,7 +191,12 @@ impl DeleteArgs {
     }
 
     /// Deletes one; gives its uid.
-    async fn delete(&self, session: &Session, subject: &Subject) -> Result<String, CliError> {
+    async fn delete(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        subject: &Subject,
+    ) -> Result<String, CliError> {
         let policy = match self.cascade {
             Cascade::Background => "Background",
             Cascade::Foreground => "Foreground",
@@ -215,8 +220,10 @@ impl DeleteArgs {
             ..DeleteOptions::default()
         };
         let target = subject.target();
-        let deleted = session.client.delete(target, options).await?;
+        let deleted = session.client.delete_with_warnings(target, options).await?;
+        written::warn(console, &deleted.warnings);
         Ok(deleted
+            .objects
             .first()
             .map(|object| object.uid.clone())
             .unwrap_or_default())

@@ -1,4 +1,5 @@
 //! `restore`: a PVC, a host path, a namespace or the volumes of a lost node from the backup target.
+//! `returned` has the form that needs no backup.
 
 use super::backup::follow::{self, Follower};
 use crate::arguments::Wanted;
@@ -7,11 +8,12 @@ use crate::{
     arguments,
     limits::{TARGET_DEADLINE, VERIFY_DEADLINE},
 };
-use crate::{console::Console, error::CliError, exit};
+use crate::{console::Console, error::CliError, exit, progress::Progress};
 use indicatif::HumanBytes;
 use pontoon_client::internal::Backups;
 use pontoon_client::internal::messages::{
     CancelRestoreRequest, ClaimBackup, RestoreItem, RestorePlan, RestoreProgress, RestoreRequest,
+    ReturnVolumesRequest,
 };
 use pontoon_operations::internal::{Session, backup_status};
 use pontoon_types::internal::suggest;
@@ -26,8 +28,8 @@ const WARNING: &str = "WARNING: ";
 /// Arguments of `restore`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreArgs {
-    /// pvc/NAME, hostpath/NAME as in `backup list ID`, namespace/NAME, or node/NAME for all volumes of a lost node. Without it: wait for the restores that are under way, and name the PVCs that are left without data.
-    #[arg(value_name = "pvc/NAME | hostpath/NAME | namespace/NAME | node/NAME")]
+    /// pvc/NAME, hostpath/NAME as in `backup list ID`, namespace/NAME, or node/NAME for all volumes of a lost node. pv/NAME gives a Released volume back to its PVC, without a backup. Without any: wait for the restores that are under way, and name the PVCs that are left without data.
+    #[arg(value_name = "pvc/NAME | hostpath/NAME | namespace/NAME | node/NAME | pv/NAME...")]
     object: Vec<String>,
     /// The backup: its id, or a time such as 2026-05-01T14:00Z [default: the newest that has the object].
     #[arg(long, value_name = "ID | TIME", requires = "object")]
@@ -102,6 +104,14 @@ impl RestoreArgs {
             }
             return Ok(code.max(missing));
         }
+        if let Some(volumes) = self.volumes(session).await? {
+            let dry_run = self.dry_run;
+            let request = ReturnVolumesRequest { volumes, dry_run };
+            return Box::pin(super::returned::restore(
+                session, console, request, !self.yes,
+            ))
+            .await;
+        }
         let mut request = self.request(session).await?;
         if self.cancel {
             return cancel(session, console, request).await;
@@ -112,7 +122,9 @@ impl RestoreArgs {
             false => request.namespace.clone(),
         };
         let client = session.client.clone().with_deadline(TARGET_DEADLINE);
+        let progress = Progress::new(console.terminal(), "reading the backup target".into());
         let plan = Backups(&client).restore(request.clone()).await?;
+        drop(progress);
         console.print(&preview(&plan, &destination))?;
         refuse_obstacles(console, &plan, &request)?;
         let has_work = plan
@@ -152,6 +164,36 @@ impl RestoreArgs {
         ))?;
         let code = wait(session, console, &destination, Some(filled)).await?;
         Ok(code.max(report_missing_data(console, &items, &destination)))
+    }
+
+    /// The names, if all objects are PersistentVolumes.
+    async fn volumes(&self, session: &Session) -> Result<Option<Vec<String>>, CliError> {
+        if self.object.iter().any(|it| it.starts_with(HOST_PATH)) {
+            return Ok(None);
+        }
+        let Wanted::Objects(objects) = arguments::asked(session, &self.object).await? else {
+            return Ok(None);
+        };
+        if objects
+            .iter()
+            .any(|(kind, _)| *kind != session.builtin("persistentvolumes"))
+        {
+            return Ok(None);
+        }
+        let named = [&self.backup, &self.new_name, &self.node].map(Option::is_some);
+        let flags = [
+            self.allow_inconsistent,
+            self.discard_current_data,
+            self.hand_over,
+            self.partial,
+            self.cancel,
+        ];
+        if named.contains(&true) || flags.contains(&true) {
+            return Err(CliError::usage(
+                "pv/NAME reads no backup, and takes only --dry-run and --yes",
+            ));
+        }
+        Ok(Some(objects.into_iter().map(|(_, name)| name).collect()))
     }
 
     /// The request for the preview.
@@ -367,7 +409,12 @@ async fn wait(
                     follower.progress.pause(|| console.note(&text));
                 }
             };
-            if restore.is_given_up {
+            if !restore.misfit.is_empty() {
+                tell(format!(
+                    "error: PVC {claim} is restored, but its pods cannot run: {}",
+                    restore.misfit
+                ));
+            } else if restore.is_given_up {
                 tell(format!(
                     "error: {noun} {claim} is not restored: {}",
                     restore.error
@@ -380,7 +427,10 @@ async fn wait(
             } else if !restore.waiting.is_empty() {
                 tell(format!("PVC {claim} waits: {}.", restore.waiting));
             }
-            if restore.is_given_up || !(is_patient || restore.error.is_empty()) {
+            if restore.is_given_up
+                || !restore.misfit.is_empty()
+                || !(is_patient || restore.error.is_empty())
+            {
                 code = exit::ERROR;
             } else {
                 missing += bytes.saturating_sub(restore.done_bytes);

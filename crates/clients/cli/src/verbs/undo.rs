@@ -8,7 +8,7 @@ use crate::{
 };
 use pontoon_client::internal::History;
 use pontoon_client::internal::messages::{
-    UndoRequest, UndoResponse, UndoStep, undo_request::Conflicts, undo_step::Deed,
+    UndoRequest, UndoResponse, UndoStep, VolumeReturn, undo_request::Conflicts, undo_step::Deed,
 };
 use pontoon_operations::internal::Session;
 use pontoon_types::internal::suggest;
@@ -38,7 +38,7 @@ pub struct UndoArgs {
     /// Take the change back also in objects that people have changed since.
     #[arg(long, conflicts_with = "skip_conflicts")]
     pub force: bool,
-    /// How long to wait for objects that are still being deleted.
+    /// How long to wait for objects that are still being deleted, or for the pods of a PVC to end.
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
     pub timeout: Duration,
 }
@@ -202,7 +202,7 @@ impl UndoArgs {
         planned: UndoResponse,
     ) -> Result<UndoResult, CliError> {
         (request.dry_run, request.digest) = (false, planned.digest);
-        let mut last = 0;
+        let (mut last, steps) = (0, planned.steps);
         loop {
             let written = async {
                 let answer = History(&session.client).undo(request.clone()).await?;
@@ -226,6 +226,17 @@ impl UndoArgs {
             };
             last = last.max(answer.revision);
             if !answer.more {
+                for step in steps.iter().filter(|it| !it.volume.is_empty()) {
+                    let claim = step.object.clone().unwrap_or_default();
+                    let returning = VolumeReturn {
+                        namespace: claim.namespace,
+                        claim: claim.name,
+                        volume: step.volume.clone(),
+                        former_volume: String::new(),
+                    };
+                    super::returned::await_bound(session, console, &returning, Some(self.timeout))
+                        .await?;
+                }
                 return Ok(UndoResult {
                     change: request.revision,
                     revision: last,

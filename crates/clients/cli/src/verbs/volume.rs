@@ -3,6 +3,7 @@
 
 pub(super) mod bound;
 mod directory;
+mod eviction;
 mod primary;
 mod replicate;
 mod restart;

@@ -12,6 +12,7 @@ use crate::{
     node::Harm,
     object::{
         Items as _, Kind as _, Node, PersistentVolume, PersistentVolumeClaim as Claim, Text as _,
+        time,
     },
     reports::split_advice,
     verdict::Verdict,
@@ -20,10 +21,12 @@ use crate::{
 use k8s_openapi::{api::core::v1::NodeSelectorRequirement, apimachinery::pkg::api::resource};
 use pontoon_api::{quantity::Quantity, volume::local};
 use pontoon_types::internal::suggest;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// The conditions that a node gives a claim.
-pub(super) const FAULTS: [(&str, State); 3] = [
+pub(super) const FAULTS: [(&str, State); 4] = [
+    ("DataMissing", State::DataMissing),
     ("FileSystemError", State::FileSystemError),
     ("SpaceNotReserved", State::SpaceNotReserved),
     ("SizeNotEnforced", State::SizeNotEnforced),
@@ -38,7 +41,7 @@ pub(super) fn verdict(look: &Lookup<'_>, claim: &Claim) -> Verdict {
         verdict = with_fault(verdict, claim, fault);
     }
     verdict = with_found_volume(look, with_move(verdict, claim), claim);
-    verdict = with_kept_volume(look, verdict, claim);
+    verdict = with_former_volumes(look, verdict, claim);
     let resources = claim.spec.resources.as_ref();
     let requested = resources.map_or("", |it| storage(&it.requests));
     let bytes = |text: &str| text.parse::<Quantity>().ok().map(|it| it.nanos());
@@ -83,7 +86,7 @@ pub(super) fn with_fault(verdict: Verdict, claim: &Claim, (kind, state): (&str, 
     let (message, advice) = split_advice(condition.explanation());
     let evidence = Evidence::condition(kind, message);
     let level = match state {
-        State::FileSystemError => Level::Failing,
+        State::FileSystemError | State::DataMissing => Level::Failing,
         _ => Level::AtRisk,
     };
     verdict
@@ -129,33 +132,76 @@ pub(super) fn with_found_volume(look: &Lookup<'_>, verdict: Verdict, claim: &Cla
     verdict
         .raise(Level::AtRisk, State::newer_volume_found(&volume.name))
         .because(Evidence::forgotten_volume(node))
-        .because(Evidence::use_found_volume(&volume.name))
+        .because(Evidence::use_found_volume(take_back(volume)))
         .because(Evidence::keep_present_volume(forget))
 }
 
-/// The data of an earlier PVC with this name, which expires. People also replace a PVC on purpose,
-/// so it is no fault.
-fn with_kept_volume(look: &Lookup<'_>, mut verdict: Verdict, claim: &Claim) -> Verdict {
-    let Some(all) = look.separate().list(PersistentVolume::NAME, "", "") else {
-        return verdict;
-    };
-    let key = Key::KeptFor(claim.namespace.clone(), claim.name.clone());
-    // The source of a move has the uid of this PVC, and older data.
-    let earlier = all.by::<PersistentVolume>(&key).filter(|volume| {
-        let former = volume.spec.claim_ref.as_ref();
-        !volume.is_deleted() && former.is_some_and(|it| it.uid.text() != claim.uid)
+/// The local volumes that a PVC of this name has had, the newest first.
+fn former_volumes<'a>(look: &Lookup<'a>, claim: &Claim) -> Vec<&'a PersistentVolume> {
+    let key = Key::FormerOf(claim.namespace.clone(), claim.name.clone());
+    let all = look.separate().list(PersistentVolume::NAME, "", "");
+    let mut all = Vec::from_iter(
+        all.into_iter()
+            .flat_map(|it| it.by::<PersistentVolume>(&key)),
+    );
+    all.retain(|it| {
+        !it.is_deleted() && it.label(local::NODE).is_some() && it.label(local::FOUND).is_none()
     });
-    for volume in earlier.take(NAMED_COUNT) {
+    all.sort_by_key(|it| Reverse(it.status.last_phase_transition_time.clone()));
+    all
+}
+
+fn take_back(volume: &PersistentVolume) -> Command {
+    suggest!("pontoon restore pv/{}", volume.name)
+}
+
+/// People also restore or replace a PVC on purpose, so its former data is no fault.
+pub(super) fn with_former_volumes(
+    look: &Lookup<'_>,
+    mut verdict: Verdict,
+    claim: &Claim,
+) -> Verdict {
+    let expires = |it: &PersistentVolume| it.status.reason.text() == "Kept";
+    let mut all = former_volumes(look, claim);
+    // The source of a move has older data. It has this PVC's uid, unless that was made again since.
+    all.retain(|it| {
+        !(expires(it)
+            && it
+                .status
+                .message
+                .text()
+                .ends_with("this data is out of date"))
+    });
+    all.retain(|it| it.name != claim.spec.volume_name.text());
+    all.retain(|it| {
+        !expires(it)
+            || it
+                .spec
+                .claim_ref
+                .as_ref()
+                .is_some_and(|it| it.uid.text() != claim.uid)
+    });
+    all.sort_by_key(|it| !expires(it));
+    for volume in all.into_iter().take(NAMED_COUNT) {
+        let (name, node) = (&volume.name, volume.label(local::NODE).unwrap_or_default());
+        let until = time(&volume.status.last_phase_transition_time);
+        let until = until.map_or_else(|| "an unknown time".to_owned(), |it| it.to_string());
         let retain = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
-        let keep = suggest!("pontoon patch pv {} -p {}", volume.name, retain);
+        let keep = suggest!("pontoon patch pv {} -p {}", name, retain);
+        let (state, evidence) = match expires(volume) {
+            true => (
+                State::newer_volume_found(name),
+                Evidence::kept_volume(name, node, volume.status.message.text(), keep),
+            ),
+            false => (
+                State::has_former_volume(name),
+                Evidence::former_volume(name, node, until, suggest!("pontoon delete pv {}", name)),
+            ),
+        };
         verdict = verdict
-            .raise(Level::Notice, State::newer_volume_found(&volume.name))
-            .because(Evidence::kept_volume(
-                &volume.name,
-                volume.status.message.text(),
-                keep,
-            ))
-            .because(Evidence::use_found_volume(&volume.name));
+            .raise(Level::Notice, state)
+            .because(evidence)
+            .because(Evidence::use_found_volume(take_back(volume)));
     }
     verdict
 }
@@ -196,16 +242,12 @@ pub(super) fn with_node(look: &Lookup<'_>, verdict: Verdict, claim: &Claim) -> V
     }
 }
 
-/// The newest source of a move that is still on a node.
+/// The newest former volume that is still on a node.
 fn older_volume(look: &Lookup<'_>, claim: &Claim) -> Option<Evidence> {
-    let look = look.separate();
-    let all = look.list(PersistentVolume::NAME, "", "")?;
-    let sources = all.by::<PersistentVolume>(&Key::ReleasedBy(claim.uid.clone()));
-    let (volume, node) = sources
-        .filter(|it| !it.is_deleted())
-        .filter_map(|it| Some((it, look.get::<Node>("", it.label(local::NODE)?)??)))
-        .max_by_key(|(it, _)| it.status.last_phase_transition_time.clone())?;
-    Some(Evidence::older_volume(&volume.name, &node.name))
+    former_volumes(look, claim).into_iter().find_map(|it| {
+        let node = look.separate().get::<Node>("", it.label(local::NODE)?)??;
+        Some(Evidence::older_volume(&it.name, &node.name, take_back(it)))
+    })
 }
 
 /// The node to which a claim ties its pods.

@@ -232,13 +232,13 @@ codes! {
     ClaimCannotShrink = "A PVC cannot shrink or change its class: delete it, and create it again.";
     ForgottenVolume(node) =
         "Node {node} has that volume for this PVC, and the cluster had forgotten it, as after a restore.";
-    KeptVolume(volume, message, command: Command) =
-        "Volume {volume} has the data of an earlier PVC with this name ({message}). To keep it for good, run `{command}`.";
-    UseFoundVolume(volume) =
-        "To use it, stop the PVC's pods, delete the PVC, and create it again with spec.volumeName: {volume}.";
+    KeptVolume(volume, node, message, command: Command) =
+        "Volume {volume} on node {node} has the data of an earlier PVC with this name ({message}). To keep it for good, run `{command}`.";
+    FormerVolume(volume, node, until, command: Command) = "Volume {volume} on node {node} was in use until {until}. It does not expire, and takes disk space until `{command}`.";
+    UseFoundVolume(command: Command) = "`{command}` gives the PVC that data back, and keeps its present volume.";
     KeepPresentVolume(command: Command) = "To stay with the present data, run `{command}`.";
     RejoinNode(node) = "If the machine still has its disk, let it join again as {node}.";
-    OlderVolume(volume, node) = "Volume {volume} on node {node} has its data from before a move. Only the reclaim policy Retain keeps it for good.";
+    OlderVolume(volume, node, command: Command) = "Volume {volume} on node {node} has older data of it, which `{command}` gives back. Only the reclaim policy Retain keeps it for good.";
     JoinOnlySpares = "This is a trial restore: join only spare machines, never a node of the original.";
     StartEmpty = "The cluster has no backup target. If the data is lost for good, delete the PVC and its pods to get an empty volume.";
     NodeRestorable = "If the machine is gone for good, its volumes can be restored from a backup.";

@@ -205,10 +205,12 @@ codes! {
     NoDiskSpace = "waits: no node has the disk space for it.";
     AwaitsFirstPod = "has no volume yet: it gets one when a pod that uses it is placed.";
     Unbound = "has no volume yet.";
+    DataMissing = "has lost its data.";
     FileSystemError = "has errors in its file system.";
     SpaceNotReserved = "has no space reserved on its node's disk.";
     SizeNotEnforced = "did not get its size, and is still a plain directory.";
     NewerVolumeFound(volume) = "may have newer data in volume {volume}.";
+    HasFormerVolume(volume) = "still has former data in volume {volume}.";
     ResizePending(size, requested) = "has not grown yet: it has {size}, and asks for {requested}.";
     ClaimDegraded(condition) = "is bound, but has {condition}.";
     DataNodeGone(node) = "has its data on node {node}, which does not exist.";

@@ -1,9 +1,11 @@
 //! `pontoon.v1.VolumeMoves`.
 
+use super::convert::caller;
 use super::{Answer, Front};
 use pontoon_wire::internal::pontoon::v1::volume_moves_server::VolumeMoves;
 use pontoon_wire::internal::pontoon::v1::{
-    GetMoveRequest, StartMovesRequest, StartMovesResponse, VolumeMove,
+    GetMoveRequest, ReturnVolumesRequest, ReturnVolumesResponse, StartMovesRequest,
+    StartMovesResponse, VolumeMove,
 };
 use tonic::{Request, Response, Status};
 
@@ -13,6 +15,15 @@ impl VolumeMoves for Front {
         let order = self.permitted(request, "moves").await?;
         let moves = self.server.nodes.start_moves(&order).await?;
         Ok(Response::new(StartMovesResponse { moves }))
+    }
+
+    async fn r#return(
+        &self,
+        request: Request<ReturnVolumesRequest>,
+    ) -> Answer<ReturnVolumesResponse> {
+        let caller = caller(&request)?;
+        let work = Box::pin(self.verbs.return_volumes(&caller, request.get_ref()));
+        Ok(Response::new(self.run(&caller, work).await?))
     }
 
     async fn get(&self, request: Request<GetMoveRequest>) -> Answer<VolumeMove> {

@@ -304,9 +304,13 @@ impl Front {
             dry_run: request.dry_run,
         };
         if !target.name.is_empty() {
-            let deleted = self.verbs.delete(caller, &target, &options).await?;
+            let (deleted, warnings) = self
+                .verbs
+                .delete_with_warnings(caller, &target, &options)
+                .await?;
             return Ok(wire::DeleteResponse {
                 objects: vec![from_json(deleted.json)],
+                warnings,
             });
         }
         if target.is_namespaced() && target.namespace.is_empty() {
@@ -328,6 +332,7 @@ impl Front {
                 .into_iter()
                 .map(|deleted| from_json(deleted.json))
                 .collect(),
+            warnings: Vec::new(),
         })
     }
 

@@ -198,12 +198,11 @@ impl Work<'_> {
         self.permit(Verb::Delete).await?;
         let options = self.delete_options().await?;
         let caller = &self.asked.caller;
-        let deleted = self
-            .server
-            .verbs
-            .delete(caller, &self.target, &options)
+        let verbs = &self.server.verbs;
+        let (deleted, warnings) = verbs
+            .delete_with_warnings(caller, &self.target, &options)
             .await?;
-        self.deleted(deleted)
+        Ok(self.deleted(deleted)?.warnings(warnings))
     }
 
     async fn delete_collection(mut self) -> Result<Answer, VerbError> {

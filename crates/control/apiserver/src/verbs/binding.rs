@@ -79,6 +79,7 @@ impl Verbs {
             Ok(Some(condition.clone()))
         })
         .await
+        .map(|(deleted, _)| deleted)
     }
 }
 

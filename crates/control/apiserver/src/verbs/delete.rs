@@ -39,13 +39,22 @@ impl Verbs {
         target: &Target,
         options: &DeleteOptions,
     ) -> Result<Deleted, VerbError> {
+        Ok(self.delete_with_warnings(caller, target, options).await?.0)
+    }
+
+    pub(crate) async fn delete_with_warnings(
+        &self,
+        caller: &Caller,
+        target: &Target,
+        options: &DeleteOptions,
+    ) -> Result<(Deleted, Vec<String>), VerbError> {
         self.permit_verb(caller, Verb::Delete, target).await?;
-        let mut deleted = self
+        let (mut deleted, warnings) = self
             .delete_unchecked(caller, target, options, |_, _| Ok(None))
             .await?;
         deleted.json = self.shown_json(target, deleted.json).await?;
         audit::answered(Verb::Delete, target, &deleted.json);
-        Ok(deleted)
+        Ok((deleted, warnings))
     }
 
     /// As [`Verbs::delete`], for a caller whose right was checked under another name. `before` adds
@@ -57,7 +66,7 @@ impl Verbs {
         target: &Target,
         options: &DeleteOptions,
         before: impl Fn(&mut Draft<'_>, &Current<'_>) -> Result<Option<Value>, Stop> + Send + Sync,
-    ) -> Result<Deleted, VerbError> {
+    ) -> Result<(Deleted, Vec<String>), VerbError> {
         let conditions = (&options.uid, &options.revision);
         let propagation = options.propagation.map(|it| it as u8);
         let content = caller.content(&(conditions, options.grace, propagation));
@@ -80,7 +89,7 @@ impl Verbs {
         });
         let done = match self.once(tag, Box::pin(work)).await? {
             Outcome::Now(done) => done,
-            Outcome::Before(done) => return done.deleted(target),
+            Outcome::Before(done) => return Ok((done.deleted(target)?, Vec::new())),
         };
         let gone = done.result.effect == Effect::Removed;
         // A pod that goes at once is shown with a grace period of zero.
@@ -89,11 +98,8 @@ impl Verbs {
         } else {
             done.json()
         };
-        Ok(Deleted {
-            json,
-            uid: meta_text(&done.result.object, "uid").into(),
-            gone,
-        })
+        let uid = meta_text(&done.result.object, "uid").into();
+        Ok((Deleted { json, uid, gone }, done.result.warnings))
     }
 }
 

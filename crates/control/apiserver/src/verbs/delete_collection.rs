@@ -40,7 +40,7 @@ impl Verbs {
                     .delete_unchecked(caller, &one, options, |_, _| Ok(None))
                     .await
                 {
-                    Ok(mut deleted) => {
+                    Ok((mut deleted, _)) => {
                         deleted.json = self.shown_json(target, deleted.json).await?;
                         Ok(Some(deleted))
                     }

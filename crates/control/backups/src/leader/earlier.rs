@@ -86,7 +86,7 @@ impl Leader<'_> {
         }
         let verified = async {
             let repository = self.open_series(path, &series.master_key).await?;
-            repository.verify(snapshot).await
+            repository.verify(snapshot, 0).await.map(drop)
         };
         match verified.await {
             Ok(()) => Ok(Finding::Holds),

@@ -7,10 +7,11 @@ use crate::Error;
 use crate::error::stored;
 use crate::limits::{PAUSE_PER_RESTORE, TICK};
 use crate::records::{self, Job, Method, Purpose, Restore, Stage};
-use crate::restore::{Member, Pass, Step, groups, sign_of_life};
+use crate::restore::{Member, Pass, Step, sign_of_life};
 use pontoon_leader::internal::Next;
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
+use pontoon_volume_control::internal::operations::Step as Shared;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -33,7 +34,7 @@ impl Leader<'_> {
             let (why, (path, restore)) = (stored(&error), &group[0]);
             if why != restore.waiting {
                 tracing::warn!(claim = path, %error, "a step of a restore cannot be stored");
-                let _ = self.take_step(group, &Step::Wait(why)).await;
+                let _ = self.take_step(group, &Step::wait(why)).await;
             }
             // The runner's back-off would hold up the other restores.
             pause = TICK;
@@ -71,7 +72,7 @@ impl Leader<'_> {
     /// The next steps, and the jobs that no restore waits for.
     fn plan_restores(&self, stalls: &mut Stalls) -> (Vec<(Vec<Member>, Step)>, Vec<String>) {
         let (view, now) = (self.view(), self.monotonic());
-        let restores: Vec<(String, Restore)> = Restore::all(&view).collect();
+        let groups = Restore::groups(&view);
         let jobs: Vec<_> = Job::all(&view)
             .filter(|(_, it)| it.fill.is_some())
             .collect();
@@ -88,25 +89,28 @@ impl Leader<'_> {
         let is_silent = |node: &str| self.presence(node) == Presence::Silent;
         let mut pass = Pass::new(
             &view,
-            &restores,
+            &groups,
             &results,
             [&is_heard, &is_silent],
             self.now(),
         );
-        let all = groups(restores.clone()).into_iter();
+        let all = groups.iter().filter(|it| it[0].1.is_restore()).cloned();
         let steps: Vec<_> = all
             .filter_map(|group| {
                 let step = match self.living_node(&view, &group) {
-                    Some(why) => Step::GiveUp(why),
+                    Some(why) => Step::give_up(why),
                     None => guarded(&view, &group, pass.next(&group)?)?,
                 };
                 Some((group, step))
             })
             .collect();
-        let awaited = restores.iter().filter_map(|(_, it)| match &it.stage {
-            Stage::Filling(id) => Some(id),
-            _ => None,
-        });
+        let awaited = groups
+            .iter()
+            .flatten()
+            .filter_map(|(_, it)| match &it.stage {
+                Stage::Filling(id) => Some(id),
+                _ => None,
+            });
         let awaited: BTreeSet<&String> = awaited.collect();
         let strays = jobs.iter().filter(|(id, _)| !awaited.contains(id));
         (steps, strays.map(|(id, _)| id.clone()).collect())
@@ -116,7 +120,7 @@ impl Leader<'_> {
 /// Guards a step against a prune or a thinning that began before the restore. Later ones leave its
 /// repositories alone.
 pub(super) fn guarded(view: &View, group: &[Member], step: Step) -> Option<Step> {
-    if !matches!(step, Step::Hold | Step::Start(_)) {
+    if !matches!(step, Step::Shared(Shared::Hold) | Step::Start(_)) {
         return Some(step);
     }
     let run = records::state(view).check.running;
@@ -126,13 +130,13 @@ pub(super) fn guarded(view: &View, group: &[Member], step: Step) -> Option<Step>
         .any(|(_, it)| pruned.as_ref() == Some(&it.source.series))
     {
         let why = "the prune of its repository must end";
-        return (group[0].1.waiting != why).then(|| Step::Wait(why.into()));
+        return (group[0].1.waiting != why).then(|| Step::wait(why));
     }
-    if step == Step::Hold
+    if step == Step::Shared(Shared::Hold)
         && group.iter().any(|(_, it)| it.method == Method::Discard)
         && let Some((path, _)) = group.iter().find(|(_, it)| !is_retained(view, &it.source))
     {
-        return Some(Step::GiveUp(format!(
+        return Some(Step::give_up(format!(
             "the copy of PVC {path} is no longer kept, so the current data stays: name another --backup"
         )));
     }

@@ -8,6 +8,7 @@ use crate::tests::mishaps::backed_up;
 use crate::tests::stage::Stage;
 use pontoon_fixtures::Store as _;
 use pontoon_leader::internal::{Runner, async_trait};
+use pontoon_volume_control::internal::operations::Step as Shared;
 use std::collections::BTreeSet;
 
 fn leader(stage: &Stage) -> Leader<'_> {
@@ -184,11 +185,15 @@ async fn a_restore_meets_no_prune_and_discards_only_for_a_copy_that_is_kept() {
     let leader = leader(&stage);
     let series: Series = records::get(&leader.view(), "shop/a").unwrap();
     let volume = claims::volume_named(&leader.view(), "pv-a").unwrap();
-    let source = claims::source("shop/a", &series, "a", &volume).unwrap();
-    let mut restore = Restore::new(Purpose::Replace, source, "n1", "new".into());
+    let source = crate::tests::source_of(&leader.view(), "shop/a", &volume);
+    let mut restore = crate::restore::new_restore(Purpose::Replace, source, "n1", "new".into());
     restore.method = Method::Discard;
     let hold = |it: &Restore| {
-        restores::guarded(&leader.view(), &[("shop/a".into(), it.clone())], Step::Hold)
+        restores::guarded(
+            &leader.view(),
+            &[("shop/a".into(), it.clone())],
+            Step::Shared(Shared::Hold),
+        )
     };
     change_state(&leader, |it| {
         it.check.running = Some(Run {
@@ -198,7 +203,10 @@ async fn a_restore_meets_no_prune_and_discards_only_for_a_copy_that_is_kept() {
         });
     })
     .await;
-    assert!(matches!(hold(&restore), Some(Step::Wait(_))));
+    assert!(matches!(
+        hold(&restore),
+        Some(Step::Shared(Shared::Wait(_)))
+    ));
 
     let written = leader.write(|draft| {
         records::put(draft, "shop/a", &restore);
@@ -215,8 +223,11 @@ async fn a_restore_meets_no_prune_and_discards_only_for_a_copy_that_is_kept() {
         .await
         .unwrap();
     assert_eq!(stage.snapshots("a"), 1);
-    assert_eq!(hold(&restore), Some(Step::Hold));
+    assert_eq!(hold(&restore), Some(Step::Shared(Shared::Hold)));
 
     restore.source.copy.snapshot = "forgotten".into();
-    assert!(matches!(hold(&restore), Some(Step::GiveUp(_))));
+    assert!(matches!(
+        hold(&restore),
+        Some(Step::Shared(Shared::GiveUp(_)))
+    ));
 }

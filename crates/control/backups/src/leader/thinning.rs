@@ -3,7 +3,7 @@
 
 use super::{Leader, outcome};
 use crate::limits::LOCKED_BACKUPS;
-use crate::records::{self, Backup, Entry, Job, ONLY, Restore, Series, Source, Stage, State};
+use crate::records::{self, Backup, Entry, Job, ONLY, Series, Source, Stage, State};
 use crate::repositories::{Repository, Snapshot};
 use crate::{Error, catalog, claims, retention};
 use pontoon_repository::Error as RepositoryError;
@@ -257,12 +257,12 @@ pub(super) fn is_retained(view: &View, source: &Source) -> bool {
 
 /// Whether a restore reads the repository of a series.
 pub(super) fn is_read(view: &View, path: &str) -> bool {
-    Restore::all(view).any(|(_, it)| it.source.series == path && it.stage != Stage::GivenUp)
+    records::restores(view).any(|(_, it)| it.source.series == path && it.stage != Stage::GivenUp)
 }
 
 /// The series whose repositories a job, a restore or a check uses.
 fn in_use(view: &View) -> BTreeSet<String> {
-    let restores = Restore::all(view).filter(|(_, it)| it.stage != Stage::GivenUp);
+    let restores = records::restores(view).filter(|(_, it)| it.stage != Stage::GivenUp);
     let mut used: BTreeSet<String> = restores.map(|(_, it)| it.source.series).collect();
     used.extend(Job::all(view).map(|(_, job)| job.series));
     used.extend(records::state(view).checked().map(str::to_owned));

@@ -1,7 +1,7 @@
-//! Which copy of a PVC the restore of a cluster takes, and what is wrong with it. Pure.
+//! What is wrong with the copy of a PVC that the restore of a cluster takes. Pure.
 
-use crate::records::{self, Entry, Outcome, Series, VolumeCopy};
-use crate::restore::host_paths::pairs;
+use crate::records::{self, Outcome, Series};
+use crate::restore::copies::Choice;
 use pontoon_state::View;
 use std::fmt;
 
@@ -39,57 +39,31 @@ impl fmt::Display for Flaw {
     }
 }
 
-/// The series of a PVC up to its newest crash-consistent copy, or all of it if it has none.
-pub(super) fn usable(view: &View, path: &str, uid: &str) -> Series {
+pub(super) fn flaw(view: &View, path: &str, choice: Option<&Choice>, backup: &str) -> Option<Flaw> {
     let all: Series = records::get(view, path).unwrap_or_default();
-    let mut series = all.clone();
-    series.entries.retain(|it| it.claim_uid == uid);
-    pairs::drop_unmatched(view, path, &mut series);
-    while let Some((backup, copy)) = series.newest_copy(uid) {
-        if is_consistent(view, backup, copy) {
-            return series;
-        }
-        let unfit = backup.to_owned();
-        series.entries.retain(|it| it.backup < unfit);
-    }
-    all
-}
-
-/// What is wrong with the copy that [`usable`] leaves.
-pub(super) fn flaw(view: &View, path: &str, uid: &str, backup: &str) -> Option<Flaw> {
-    let all: Series = records::get(view, path).unwrap_or_default();
-    let outcome = all.entry(backup).map(|it| &it.outcome);
-    let series = usable(view, path, uid);
-    Some(match (series.newest_copy(uid), outcome) {
-        (Some((id, _)), Some(Outcome::NotCovered(why))) => Flaw::LeftOut {
+    Some(match (choice, all.entry(backup).map(|it| &it.outcome)) {
+        (Some(choice), Some(Outcome::NotCovered(why))) => Flaw::LeftOut {
             why: why.clone(),
-            id: id.to_owned(),
+            id: choice.backup.clone(),
         },
         (None, Some(Outcome::NotCovered(why) | Outcome::Failed(why))) => {
             Flaw::Missing(Some(why.clone()))
         }
         (None, _) => Flaw::Missing(None),
-        (Some((id, copy)), _) if !is_consistent(view, id, copy) => Flaw::Torn(id.to_owned()),
+        (Some(choice), _) if choice.obstacle.is_some() => Flaw::Torn(choice.backup.clone()),
         // Several backups can list one snapshot.
-        (Some((_, copy)), Some(Outcome::Copied(own))) if own.snapshot == copy.snapshot => {
+        (Some(choice), Some(Outcome::Copied(own))) if own.snapshot == choice.copy.snapshot => {
             return None;
         }
-        (Some((id, _)), _) => Flaw::Older(id.to_owned()),
+        (Some(choice), _) => Flaw::Older(choice.backup.clone()),
     })
-}
-
-/// A database and its WAL must come from one backup, so a copy counts only with the rest of its pod's.
-fn is_consistent(view: &View, backup: &str, copy: &VolumeCopy) -> bool {
-    let is_whole = |copy: &VolumeCopy| copy.not_at_one_moment.is_empty();
-    let others = copy.captured_with.iter();
-    let mut others = others.filter_map(|path| records::get::<Series>(view, path));
-    is_whole(copy) && others.all(|it| it.entry(backup).and_then(Entry::copy).is_some_and(is_whole))
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use pontoon_fixtures::{Edit as _, Store as _, object, pvc};
     use pontoon_state::records::Record as _;
     use pontoon_state::{Replica as _, Solo, Transaction};
     use serde_json::json;
@@ -125,7 +99,12 @@ mod tests {
             ),
         ];
         let store = Solo::new();
+        store.put(
+            object("v1", "Namespace", "a")
+                .set("/metadata/creationTimestamp", "1970-01-01T00:00:00Z"),
+        );
         for (path, [first, second], _) in &cases {
+            store.put(pvc(path).set("/metadata/uid", "u"));
             let entries = [("1", first), ("2", second)]
                 .map(|(id, it)| json!({"backup": id, "claimUid": "u", "outcome": it}));
             let mut series: Series = serde_json::from_value(json!({"entries": entries})).unwrap();
@@ -135,8 +114,13 @@ mod tests {
             let put = Transaction::default().put(Series::key(path), series.encoded(path));
             store.propose(put).await.unwrap().committed().unwrap();
         }
+        let chosen = crate::restore::copies::of_cluster(&store.view(), "2");
         for (path, _, expected) in cases {
-            assert_eq!(flaw(&store.view(), path, "u", "2"), expected, "{path}");
+            assert_eq!(
+                flaw(&store.view(), path, chosen.get(path), "2"),
+                expected,
+                "{path}"
+            );
         }
     }
 }

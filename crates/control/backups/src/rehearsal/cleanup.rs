@@ -4,7 +4,7 @@ use super::MADE_FOR;
 use crate::claims;
 use crate::error::readable;
 use crate::limits::OBJECTS_PER_WRITE;
-use crate::records::{Restore, Stage};
+use crate::records::Restore;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
@@ -39,7 +39,7 @@ pub(super) fn step(draft: &mut Draft<'_>, name: &str, uid: &str) -> Result<bool,
         .list(Restore::RESOURCE, None)
         .filter(|it| claims::split(&it.key.name).0 == name);
     for record in restores.take(OBJECTS_PER_WRITE.0) {
-        match Restore::read(record).is_none_or(|it| it.stage == Stage::GivenUp) {
+        match Restore::read(record).is_none_or(|it| it.is_over()) {
             true => draft.remove(record),
             false => is_done = false,
         }

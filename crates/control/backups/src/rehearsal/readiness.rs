@@ -3,12 +3,11 @@
 use super::{Scope, WORKLOADS};
 use crate::claims;
 use crate::limits::{REHEARSAL_ATTEMPTS, REHEARSAL_SETTLE};
-use crate::records::{Restore, Stage};
+use crate::records::Stage;
 use k8s_openapi::api::core::v1::{ContainerStatus, Event, PersistentVolumeClaim, Pod};
 use pontoon_api::Resource as _;
 use pontoon_objects::start_order::workloads;
 use pontoon_objects::summaries::{Phase, PodSummary};
-use pontoon_state::records::Record as _;
 use pontoon_state::{DecodeError, Object, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -222,7 +221,7 @@ fn pods(view: &View, namespace: &str) -> Result<Vec<ScratchPod>, DecodeError> {
 }
 
 fn of_volumes(view: &View, namespace: &str) -> Option<Verdict> {
-    let own = Restore::all(view).filter(|(path, _)| claims::split(path).0 == namespace);
+    let own = crate::records::restores(view).filter(|(path, _)| claims::split(path).0 == namespace);
     let (path, restore) = own.max_by_key(|(_, it)| (it.stage == Stage::GivenUp, it.failures))?;
     let name = claims::split(&path).1;
     let text = match [&restore.error, &restore.waiting]

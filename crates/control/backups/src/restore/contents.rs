@@ -1,18 +1,18 @@
 //! The part of a backup that a restore reads, and the search for the backup that has it.
 
 use super::lineage::Lineage;
-use super::{Users, by_claim, is_ephemeral, is_user, volume_name};
-use crate::context::blocking;
+use super::request::Restorer;
+use super::{Users, by_claim, is_ephemeral, is_user, users, volume_name};
 use crate::error::readable;
 use crate::images::ImageName;
-use crate::records::{self, Backup, Entry, Series, Setting};
+use crate::records::{self, Backup, Entry, Series};
+use crate::repositories::Wanted;
 use crate::{Error, catalog, claims};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::Resource as _;
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::summaries::PodSummary;
-use pontoon_repository::{FileKind, Target};
 use pontoon_state::records::Record as _;
 use pontoon_state::{Key, Object, Summary as _, View};
 use pontoon_wire::internal::pontoon::v1 as wire;
@@ -34,6 +34,36 @@ pub(super) struct Contents {
 }
 
 impl Contents {
+    /// What a backup would have about these PVCs of a view, for each of their namespaces.
+    pub(super) fn of_view<'v>(
+        view: &View,
+        [cluster, backup]: [&str; 2],
+        claims: impl Iterator<Item = &'v Arc<Object>>,
+    ) -> Vec<Self> {
+        let mut all = BTreeMap::<&str, Vec<Key>>::new();
+        for claim in claims {
+            let namespace = &*claim.key.namespace;
+            let keys = all
+                .entry(namespace)
+                .or_insert_with(|| vec![namespace_key(namespace), Lineage::key(namespace)]);
+            keys.extend([claim.key.clone(), Series::key(&claim.key.path())]);
+            keys.extend(volume_name(claim).map(|it| Key::of::<PersistentVolume>("", &it)));
+        }
+        let contents = all.into_iter().map(|(namespace, keys)| Self {
+            backup: backup.to_owned(),
+            cluster: cluster.to_owned(),
+            namespace: namespace.to_owned(),
+            objects: keys
+                .into_iter()
+                .filter_map(|key| view.get(&key).map(|it| (key, it.clone())))
+                .collect(),
+            users: users(view, namespace),
+            removed: BTreeSet::new(),
+            passed_over: None,
+        });
+        contents.collect()
+    }
+
     pub(super) fn get(&self, key: &Key) -> Option<&Object> {
         self.objects.get(key).map(|it| &**it)
     }
@@ -95,107 +125,101 @@ pub(super) fn candidates(
 /// The newest of the backups that has what is wanted. A damaged one is an error, not passed over.
 /// A Terminating namespace has lost objects already, so such a backup is the last choice.
 pub(super) async fn find(
-    setting: &Setting,
+    restorer: &Restorer<'_>,
     backups: Vec<(String, Backup)>,
     asked: &wire::RestoreRequest,
 ) -> Result<Contents, Error> {
-    let (setting, key, namespace) = (setting.clone(), wanted(asked), asked.namespace.clone());
+    let (setting, key) = (restorer.setting, wanted(asked));
     let place = match &backups[..] {
         [(id, _)] => format!("backup {id} does not have"),
         _ => "no backup has".to_owned(),
     };
-    blocking(move |progress| {
-        let repository = catalog::open_objects(&setting)?;
-        let wants = |it: &pontoon_archive::Object| match it.resource.as_str() {
-            Namespace::RESOURCE | Lineage::RESOURCE => it.name == namespace,
-            Series::RESOURCE => claims::split(&it.name).0 == namespace,
-            PersistentVolume::RESOURCE | StorageClass::RESOURCE | ImageName::RESOURCE => true,
-            _ => it.namespace == namespace,
+    let repository =
+        restorer
+            .repositories
+            .open(&setting.target, catalog::OBJECTS, &setting.master_key);
+    let (repository, mut found) = (repository.await?, None::<Contents>);
+    for (id, backup) in backups.into_iter().rev() {
+        let wants = of_namespace(asked.namespace.clone());
+        let objects = repository
+            .objects(id.clone(), backup.snapshot, wants)
+            .await?
+            .into_iter();
+        let objects: BTreeMap<_, _> = objects.map(|it| (it.key.clone(), Arc::new(it))).collect();
+        let pods = objects.values().filter(|it| {
+            it.key.is::<Pod>() && readable(PodSummary::of(it)).is_some_and(|it| is_user(&it))
+        });
+        let contents = Contents {
+            backup: id,
+            cluster: backup.cluster,
+            namespace: asked.namespace.clone(),
+            users: by_claim(pods.cloned()),
+            removed: BTreeSet::new(),
+            passed_over: found.as_ref().map(|it| it.backup.clone()),
+            objects,
         };
-        let mut found = None::<Contents>;
-        for (id, backup) in backups
-            .into_iter()
-            .rev()
-            .take_while(|_| !progress.is_cancelled())
-        {
-            let objects = catalog::read_objects(&repository, (&id, &backup), wants)?.into_iter();
-            let objects: BTreeMap<_, _> =
-                objects.map(|it| (it.key.clone(), Arc::new(it))).collect();
-            let pods = objects.values().filter(|it| {
-                it.key.is::<Pod>() && readable(PodSummary::of(it)).is_some_and(|it| is_user(&it))
-            });
-            let contents = Contents {
-                backup: id,
-                cluster: backup.cluster,
-                namespace: namespace.clone(),
-                users: by_claim(pods.cloned()),
-                removed: BTreeSet::new(),
-                passed_over: found.as_ref().map(|it| it.backup.clone()),
-                objects,
-            };
-            let Some(object) = contents.get(&key) else {
-                continue;
-            };
-            if found
-                .as_ref()
-                .and_then(|it| it.get(&key))
-                .is_some_and(|it| it.meta.uid != object.meta.uid)
-            {
-                // An earlier namespace of this name may be another team's.
-                break;
-            }
-            if !(object.meta.deleting && key.is::<Namespace>()) {
-                found = Some(contents);
-                break;
-            }
-            found = found.or(Some(contents));
-        }
-        if let Some(mut contents) = found {
-            let objects = contents.objects.values().map(|it| &**it);
-            contents.removed = removed_copies(&setting.target, objects);
-            return Ok(contents);
-        }
-        let kind = if key.is::<PersistentVolumeClaim>() {
-            "PVC"
-        } else {
-            "namespace"
+        let Some(object) = contents.get(&key) else {
+            continue;
         };
-        Err(Error::Refused(format!("{place} the {kind} {}", key.path())))
+        let newer = found.as_ref().and_then(|it| it.get(&key));
+        if newer.is_some_and(|it| it.meta.uid != object.meta.uid) {
+            // An earlier namespace of this name may be another team's.
+            break;
+        }
+        if !(object.meta.deleting && key.is::<Namespace>()) {
+            found = Some(contents);
+            break;
+        }
+        found = found.or(Some(contents));
+    }
+    let kind = if key.is::<PersistentVolumeClaim>() {
+        "PVC"
+    } else {
+        "namespace"
+    };
+    let mut contents =
+        found.ok_or_else(|| Error::Refused(format!("{place} the {kind} {}", key.path())))?;
+    contents.removed = removed_copies(restorer, &contents).await;
+    Ok(contents)
+}
+
+fn of_namespace(own: String) -> Wanted {
+    Box::new(move |[resource, namespace, name]| match resource {
+        Namespace::RESOURCE | Lineage::RESOURCE => name == own,
+        Series::RESOURCE => claims::split(name).0 == own,
+        PersistentVolume::RESOURCE | StorageClass::RESOURCE | ImageName::RESOURCE => true,
+        _ => namespace == own,
     })
-    .await
 }
 
 /// The snapshots of earlier copies that an archive names and the target lacks: the retention of
 /// 0.2.0 kept only the newest copy for each backup. If that one is missing, the restore must fail.
-/// It blocks, and looks only at namespaces in which a restore may fall back to an earlier copy.
-pub(crate) fn removed_copies<'a>(
-    target: &Target,
-    objects: impl Iterator<Item = &'a Object>,
-) -> BTreeSet<String> {
-    let all: Vec<(&str, Series)> = objects
-        .filter(|it| *it.key.resource == *Series::RESOURCE)
-        .filter_map(|it| Some((&*it.key.name, Series::read(it)?)))
-        .collect();
-    let failed = all.iter().filter(|(_, series)| {
-        series
-            .entries
-            .last()
-            .is_some_and(|it| it.outcome.is_failure())
-    });
-    let namespaces: BTreeSet<&str> = failed.map(|it| claims::split(it.0).0).collect();
+/// It looks only if the restore may fall back to an earlier copy.
+async fn removed_copies(restorer: &Restorer<'_>, contents: &Contents) -> BTreeSet<String> {
+    let all = contents
+        .objects
+        .values()
+        .filter(|it| *it.key.resource == *Series::RESOURCE);
+    let all = Vec::from_iter(all.filter_map(|it| Some((&*it.key.name, Series::read(it)?))));
+    let falls_back = all
+        .iter()
+        .any(|(_, it)| it.entries.last().is_some_and(|it| it.outcome.is_failure()));
     let mut removed = BTreeSet::new();
-    for (path, series) in &all {
-        let mut copies = series.entries.iter().filter_map(Entry::copy);
+    for (path, series) in all.iter().filter(|_| falls_back) {
+        let mut copies = Vec::from_iter(series.entries.iter().filter_map(Entry::copy));
+        let (target, name) = (&restorer.setting.target, catalog::repository_of(path));
         // A repository that cannot be listed reports its error when a copy is read.
-        if namespaces.contains(claims::split(path).0)
-            && let Some(newest) = copies.next_back()
-            && let Ok(store) = target.store(&catalog::repository_of(path))
-            && let Ok(files) = store.list(FileKind::Snapshot)
+        if let Some(newest) = copies.pop()
+            && let Ok(repository) = restorer
+                .repositories
+                .open(target, &name, &series.master_key)
+                .await
+            && let Ok(stored) = repository.list().await
         {
-            let stored: BTreeSet<String> = files.into_iter().map(|(name, _)| name).collect();
-            let gone = copies
-                .filter(|it| it.snapshot != newest.snapshot && !stored.contains(&it.snapshot));
-            removed.extend(gone.map(|it| it.snapshot.clone()));
+            copies.retain(|it| {
+                it.snapshot != newest.snapshot && stored.iter().all(|other| other.id != it.snapshot)
+            });
+            removed.extend(copies.into_iter().map(|it| it.snapshot.clone()));
         }
     }
     removed

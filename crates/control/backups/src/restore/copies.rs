@@ -1,11 +1,14 @@
-//! Which copy each PVC gets. The PVCs of one pod get those of one backup. Pure.
+//! Which copy each PVC gets, in every kind of restore. The PVCs of one pod get those of one backup. Pure.
 
 use super::contents::Contents;
 use super::host_paths::pairs::Pair;
 use super::plan::Obstacle;
 use super::{belongs_to, components, is_lost};
-use crate::records::{Outcome, Series, VolumeCopy};
-use pontoon_api::volume::local;
+use crate::records::{self, ONLY, Outcome, Series, Setting, Source, VolumeCopy};
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::Resource as _;
+use pontoon_api::volume::{self, local};
+use pontoon_objects::internal::replication;
 use pontoon_objects::internal::scratch::is_scratch;
 use pontoon_state::records::Record as _;
 use pontoon_state::{Object, View};
@@ -14,16 +17,16 @@ use std::collections::{BTreeMap, HashMap};
 
 /// The copy for one PVC.
 #[derive(Clone)]
-pub(super) struct Choice {
+pub(crate) struct Choice {
     pub(super) master_key: String,
-    pub(super) backup: String,
+    pub(crate) backup: String,
     /// The PVC that was copied.
     pub(super) claim_uid: String,
-    pub(super) copy: VolumeCopy,
+    pub(crate) copy: VolumeCopy,
     /// Equal for the PVCs that must be restored together.
     pub(super) group: usize,
     pub(super) notes: Vec<String>,
-    pub(super) obstacle: Option<Obstacle>,
+    pub(crate) obstacle: Option<Obstacle>,
 }
 
 /// The copies that one PVC may get.
@@ -36,6 +39,23 @@ struct Candidates<'a> {
 }
 
 impl Choice {
+    /// For a volume like this one.
+    pub(crate) fn source(&self, path: &str, volume: &PersistentVolume) -> Source {
+        let policy = volume
+            .spec
+            .as_ref()
+            .and_then(|it| it.persistent_volume_reclaim_policy.clone());
+        Source {
+            series: path.to_owned(),
+            master_key: self.master_key.clone(),
+            backup: self.backup.clone(),
+            copy: self.copy.clone(),
+            capacity: volume::capacity(volume).units(),
+            attributes: replication::attributes(volume),
+            reclaim_policy: policy.unwrap_or_else(|| "Retain".to_owned()),
+        }
+    }
+
     fn is_consistent(&self) -> bool {
         self.copy.not_at_one_moment.is_empty()
     }
@@ -51,20 +71,36 @@ impl Candidates<'_> {
     }
 }
 
-/// By the names of the PVCs that have a copy.
+/// For the restore of a cluster from the backup whose objects the view has, by `NAMESPACE/CLAIM`. That
+/// takes a copy even if it has an obstacle.
+pub(crate) fn of_cluster(view: &View, backup: &str) -> BTreeMap<String, Choice> {
+    let cluster = records::get::<Setting>(view, ONLY)
+        .map(|it| it.cluster)
+        .unwrap_or_default();
+    let claims = view.list(PersistentVolumeClaim::RESOURCE, None);
+    let mut chosen = BTreeMap::new();
+    for contents in Contents::of_view(view, [&cluster, backup], claims) {
+        let choices = choose(view, &contents, None).into_iter();
+        chosen.extend(choices.map(|(name, it)| (format!("{}/{name}", contents.namespace), it)));
+    }
+    chosen
+}
+
+/// By the names of the PVCs that have a copy. Nothing is asked in the restore of a cluster.
 pub(super) fn choose(
     view: &View,
     contents: &Contents,
-    asked: &wire::RestoreRequest,
+    asked: Option<&wire::RestoreRequest>,
 ) -> BTreeMap<String, Choice> {
     let all = candidates(view, contents, asked);
+    let allows_inconsistent = asked.is_some_and(|it| it.allow_inconsistent);
     let mut groups = BTreeMap::<usize, Vec<&Candidates<'_>>>::new();
     for (member, group) in all.iter().zip(components(all.len(), edges(contents, &all))) {
         groups.entry(group).or_default().push(member);
     }
     let mut chosen = BTreeMap::new();
     for (group, members) in groups {
-        let is_usable = |it: &Choice| asked.allow_inconsistent || it.is_consistent();
+        let is_usable = |it: &Choice| allows_inconsistent || it.is_consistent();
         let has_all = |backup: &str| {
             members
                 .iter()
@@ -73,11 +109,14 @@ pub(super) fn choose(
         let common = members[0].copies.iter().rfind(|it| has_all(&it.backup));
         for member in &members {
             let own = common.and_then(|it| member.of_backup(&it.backup));
-            let mut choice = own.unwrap_or_else(|| member.newest()).clone();
+            let mut choice = own
+                .or_else(|| member.copies.iter().rfind(|it| is_usable(it)))
+                .unwrap_or_else(|| member.newest())
+                .clone();
             choice.group = group;
             let more = notes(member, &choice, members.len());
             choice.notes.extend(more);
-            if own.is_none() && !asked.allow_inconsistent {
+            if own.is_none() && !allows_inconsistent {
                 choice.obstacle = Some(match member.copies.iter().any(Choice::is_consistent) {
                     true => Obstacle::NoCommonBackup,
                     false => Obstacle::Inconsistent(choice.copy.not_at_one_moment.clone()),
@@ -92,7 +131,7 @@ pub(super) fn choose(
 fn candidates<'a>(
     view: &View,
     contents: &'a Contents,
-    asked: &wire::RestoreRequest,
+    asked: Option<&wire::RestoreRequest>,
 ) -> Vec<Candidates<'a>> {
     let lineage = contents.lineage();
     let of = |claim: &'a Object| {
@@ -101,7 +140,7 @@ fn candidates<'a>(
             return None;
         }
         let mut series = Series::read(contents.get(&Series::key(&claim.key.path()))?)?;
-        let takes_any = asked.hand_over && !asked.claim.is_empty();
+        let takes_any = asked.is_some_and(|it| it.hand_over && !it.claim.is_empty());
         series.entries.retain(|it| {
             it.backup <= contents.backup
                 && it
@@ -140,23 +179,28 @@ fn candidates<'a>(
 fn match_host_path(
     view: &View,
     contents: &Contents,
-    asked: &wire::RestoreRequest,
+    asked: Option<&wire::RestoreRequest>,
     series: &mut Series,
 ) -> Option<String> {
     let pair = Pair::of(view, series)?;
-    let (place, backup, name) = (&pair.place, &pair.backup, &asked.new_name);
-    let is_whole = asked.claim.is_empty();
-    let own_name = if is_whole {
-        &asked.namespace
-    } else {
-        &asked.claim
-    };
-    let gets_copy = match name.is_empty() || name == own_name {
-        true => is_lost(view, &place.node),
-        // A rehearsal takes no earlier copy of a host path.
-        false => is_whole && !is_scratch(name),
-    };
-    if !gets_copy || asked.allow_inconsistent || pair.is_outlived(&contents.users) {
+    let (place, backup) = (&pair.place, &pair.backup);
+    let gets_copy = asked.is_none_or(|asked| {
+        let (name, is_whole) = (&asked.new_name, asked.claim.is_empty());
+        let own_name = if is_whole {
+            &asked.namespace
+        } else {
+            &asked.claim
+        };
+        match name.is_empty() || name == own_name {
+            true => is_lost(view, &place.node),
+            // A rehearsal takes no earlier copy of a host path.
+            false => is_whole && !is_scratch(name),
+        }
+    });
+    if !gets_copy
+        || asked.is_some_and(|it| it.allow_inconsistent)
+        || pair.is_outlived(&contents.users)
+    {
         let level = if gets_copy { "WARNING: " } else { "" };
         return Some(format!(
             "{level}It may not match the copy of host path {place}, which was last captured in backup {backup}."

@@ -178,7 +178,8 @@ fn item(view: &View, source: &Source, order: PathOrder, node: &str) -> Item {
         notes.push(format!("It matches PVC {claim} as of backup {backup}: restore that first, if it has other data."));
     }
     // One failure ends a restore with this purpose, so no directory appears hours later.
-    let mut restore = Restore::new(Purpose::Replace, source.clone(), node, String::new());
+    let mut restore =
+        crate::restore::new_restore(Purpose::Replace, source.clone(), node, String::new());
     (restore.node, restore.host_path) = (Some(node.to_owned()), Some(order));
     Item {
         body: json!({"kind": KIND, "metadata": metadata}),
@@ -206,7 +207,7 @@ fn judge_copy(item: &mut Item, backup: &str, asked: &wire::RestoreRequest) {
 }
 
 fn is_open(view: &View, series: &str) -> bool {
-    records::get::<Restore>(view, series).is_some_and(|it| it.stage != Stage::GivenUp)
+    records::restore(view, series).is_some_and(|it| it.stage != Stage::GivenUp)
 }
 
 impl Plan {

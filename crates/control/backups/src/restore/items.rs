@@ -78,7 +78,7 @@ impl<'a> Planner<'a> {
             asked,
             request,
             to,
-            copies: copies::choose(view, contents, asked),
+            copies: copies::choose(view, contents, Some(asked)),
             users: users(view, to),
             id: request.entropy().u64(),
         }

@@ -5,20 +5,18 @@ use super::contents::Contents;
 use super::items::Planner;
 use super::lineage::Lineage;
 use super::plan::{Action, Obstacle, Plan};
-use super::{LEVEL, is_ephemeral, own_volume, replicas, users, volume_name};
+use super::{LEVEL, is_ephemeral, own_volume, replicas};
 use crate::error::readable;
 use crate::records::{self, ONLY, Series, Setting};
 use crate::{Error, Server, catalog, claims};
-use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim};
 use pontoon_api::Resource as _;
 use pontoon_api::internal::conditions::Conditions as _;
 use pontoon_objects::Request;
-use pontoon_objects::json::namespace_key;
 use pontoon_state::records::{Record as _, Revocation};
-use pontoon_state::{DecodeError, Key, Object, Summary, View, level};
+use pontoon_state::{DecodeError, Object, Summary, View, level};
 use pontoon_types::internal::suggest;
 use pontoon_wire::internal::pontoon::v1 as wire;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether the leader has found that nobody reaches a node.
 struct Unreachable(bool);
@@ -51,10 +49,16 @@ pub(crate) fn sign_of_life(view: &View, server: &dyn Server, node: &str) -> Opti
     ))
 }
 
-/// The node of a PVC's volume, if that is lost and no replica is left.
+/// Whether the node of a PVC says that its disk lacks the volume, as after a new installation.
+pub(super) fn is_missing(claim: &Object) -> bool {
+    readable(claim.content::<PersistentVolumeClaim>()).is_some_and(|it| it.is_true("DataMissing"))
+}
+
+/// The node of a PVC's volume, if that or its data is lost and no replica is left.
 pub(super) fn lost_node_of(view: &View, claim: &Object) -> Option<String> {
     let claims::Place { node, volume } = claims::place(&own_volume(view, claim)?)?;
-    (is_lost(view, &node) && replicas::survivor(view, &volume).is_none()).then_some(node)
+    ((is_lost(view, &node) || is_missing(claim)) && replicas::survivor(view, &volume).is_none())
+        .then_some(node)
 }
 
 /// The lost node of a PVC and the way back, if `series` has a copy for it.
@@ -70,7 +74,14 @@ pub(crate) fn advice(
     copies
         .any(|it| lineage.owns(view, &cluster, claim, it))
         .then(|| wire::BackupProblem {
-            summary: format!("can be restored from a backup, if its node {node} is gone for good."),
+            summary: match is_lost(view, &node) {
+                true => {
+                    format!("can be restored from a backup, if its node {node} is gone for good.")
+                }
+                false => format!(
+                    "can be restored from a backup, if the disk of node {node} is gone for good."
+                ),
+            },
             next: suggest!("pontoon restore node/{}", node).to_string(),
         })
         .map(|problem| (node, problem))
@@ -86,7 +97,11 @@ pub(super) fn plan(
     if level::of(view) < LEVEL {
         return Err(Error::Refused(Obstacle::OldServer.to_string()));
     }
-    if !is_lost(view, node) {
+    let claims = view.list(PersistentVolumeClaim::RESOURCE, None);
+    let lost = Vec::from_iter(
+        claims.filter(|it| !is_ephemeral(it) && lost_node_of(view, it).as_ref() == Some(node)),
+    );
+    if !is_lost(view, node) && lost.is_empty() {
         return Err(Error::Refused(format!(
             "node {node} is connected, or was within the last minute. If its machine is off, wait, or \
              run `{delete}`. Otherwise `{drain}` moves \
@@ -97,19 +112,7 @@ pub(super) fn plan(
     }
     let (backup, _) = catalog::choose(records::backups(view), &asked.backup)?;
     let mut items = Vec::new();
-    for (namespace, keys) in keys_by_namespace(view, node) {
-        let objects = keys
-            .into_iter()
-            .filter_map(|key| view.get(&key).map(|it| (key, it.clone())));
-        let contents = Contents {
-            backup: backup.clone(),
-            cluster: cluster.to_owned(),
-            namespace: namespace.to_owned(),
-            objects: objects.collect(),
-            users: users(view, namespace),
-            removed: BTreeSet::new(),
-            passed_over: None,
-        };
+    for contents in Contents::of_view(view, [cluster, &backup], lost.into_iter()) {
         let planner = Planner::new(view, &contents, asked, request);
         for claim in contents.claims() {
             let mut item = planner.item(claim, &claim.key.name)?;
@@ -137,20 +140,4 @@ pub(super) fn plan(
         items,
         ..Plan::default()
     })
-}
-
-/// The PVCs with a volume on a lost node, and what a backup would have about them.
-fn keys_by_namespace<'a>(view: &'a View, node: &str) -> BTreeMap<&'a str, Vec<Key>> {
-    let mut all = BTreeMap::<&str, Vec<Key>>::new();
-    for claim in view.list(PersistentVolumeClaim::RESOURCE, None) {
-        if !is_ephemeral(claim) && lost_node_of(view, claim).as_deref() == Some(node) {
-            let namespace = &*claim.key.namespace;
-            let keys = all
-                .entry(namespace)
-                .or_insert_with(|| vec![namespace_key(namespace), Lineage::key(namespace)]);
-            keys.extend([claim.key.clone(), Series::key(&claim.key.path())]);
-            keys.extend(volume_name(claim).map(|it| Key::of::<PersistentVolume>("", &it)));
-        }
-    }
-    all
 }

@@ -100,14 +100,16 @@ pub(crate) enum Obstacle {
         "it is used by pod {0}, which no controller would make again: delete that pod first, or restore with --as NAME"
     )]
     BarePod(String),
+    #[error("it is moving from node {0}: wait for that, or end it with `{command}`", command = suggest!("pontoon uncordon {}", .0))]
+    Moving(String),
+    #[error("it {0}: wait for that")]
+    Locked(String),
     #[error(
-        "no connected node suits its pods and keeps local volumes: change the nodes' labels or taints, or name one with --node"
+        "no connected node suits its pods and keeps local volumes ({0}). Make room or change the nodes, or name one with --node"
     )]
-    NoNode,
-    #[error(
-        "its pods could not run on node {0}: it is not connected, or its taints or labels do not suit them. --node names another"
-    )]
-    UnsuitedNode(String),
+    NoNode(String),
+    #[error("its pods could not run on node {0} ({1}). --node names another")]
+    UnsuitedNode(String, String),
     #[error("no node has the disk space: it needs {}, and node {node} has {}. Add a node or disk space, or delete Released volumes (`pontoon get pv`)", size(*.needed), size(*.free))]
     NoSpace {
         node: String,

@@ -4,7 +4,6 @@ use super::plan::{Item, Obstacle, Plan};
 use super::request::Restorer;
 use super::space::Disks;
 use super::write::Batch;
-use crate::context::blocking;
 use crate::error::stored;
 use crate::limits::{PREVIEW_BYTES, PREVIEW_COPIES};
 use crate::records::{Purpose, Restore};
@@ -12,7 +11,6 @@ use crate::{Error, catalog};
 use futures::StreamExt as _;
 use pontoon_objects::volumes::left_on;
 use pontoon_objects::{Stop, User};
-use pontoon_repository::internal::verify_snapshot;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use std::collections::BTreeMap;
 
@@ -48,6 +46,7 @@ impl Restorer<'_> {
             view: &view,
             usage: &usage,
             may_discard: asked.discard_current_data,
+            may_wait: !asked.node.is_empty() || !asked.new_name.is_empty(),
             now: (self.request)()?.now.as_second(),
         };
         disks.assign(&mut plan.items);
@@ -74,17 +73,14 @@ impl Restorer<'_> {
             let Some(Restore { source, .. }) = item.restore.clone() else {
                 continue;
             };
-            let target = self.setting.target.clone();
-            let read = blocking(move |progress| {
+            let read = async move {
                 let name = catalog::repository_of(&source.series);
-                let repository = catalog::open(&target, &name, &source.master_key)?;
-                Ok(verify_snapshot(
-                    &repository,
-                    &source.copy.snapshot,
-                    share,
-                    progress,
-                )?)
-            });
+                let repository = self
+                    .repositories
+                    .open(&self.setting.target, &name, &source.master_key)
+                    .await?;
+                repository.verify(source.copy.snapshot, share).await
+            };
             reads.push(futures::FutureExt::boxed(async move { (at, read.await) }));
         }
         let mut reads = futures::stream::iter(reads).buffer_unordered(PREVIEW_COPIES);

@@ -6,37 +6,16 @@ use super::Step;
 use super::lost_node::is_lost;
 use crate::claims;
 use crate::records::{Purpose, Restore};
-use pontoon_objects::internal::replication::{self, REPLICAS, ReplicatedVolume, Unsupported};
-use pontoon_objects::internal::scratch::is_scratch;
+use pontoon_objects::internal::replication::ReplicatedVolume;
 use pontoon_objects::internal::trial::is_trial;
 use pontoon_state::View;
 use pontoon_types::internal::{Command, suggest};
-
-/// A trial and a rehearsal only test the data.
-pub(super) fn are_wanted(view: &View, path: &str, restore: &Restore) -> bool {
-    restore.source.attributes.contains_key(REPLICAS)
-        && !is_trial(view)
-        && !is_scratch(claims::split(path).0)
-}
-
-/// Whether a volume that should have replicas would have none on this node.
-pub(super) fn are_dropped(view: &View, path: &str, restore: &Restore, node: &str) -> bool {
-    are_wanted(view, path, restore)
-        && (replication::check_cluster(view) == Err(Unsupported::OldServer)
-            || view
-                .get(&claims::node_key(node))
-                .is_none_or(|it| !replication::is_capable(it)))
-}
+use pontoon_volume_control::internal::operations::{Step as Shared, drops_replicas};
 
 /// A reachable node whose replica may have data.
 pub(super) fn survivor(view: &View, volume: &str) -> Option<String> {
     let nodes = ReplicatedVolume::get(view, volume)?.possible_sources(view);
     nodes.into_iter().find(|it| !is_lost(view, it))
-}
-
-/// Whether any node, reachable or not, has a replica that may have data.
-pub(super) fn may_have_data(view: &View, volume: &str) -> bool {
-    ReplicatedVolume::get(view, volume).is_some_and(|it| !it.possible_sources(view).is_empty())
 }
 
 /// The nodes that must delete their replicas before the primary deletes the volume.
@@ -65,9 +44,9 @@ pub(super) fn recovery_step(view: &View, path: &str, record: &ReplicatedVolume) 
         return None;
     }
     if record.protocol.is_verified {
-        return Some(Step::Forget);
+        return Some(Step::Shared(Shared::Forget));
     }
-    Some(Step::Wait(format!(
+    Some(Step::wait(format!(
         "its replicas on {nodes} may have newer data. Connect or delete these nodes, or take the backup with `{}`",
         command(path)
     )))
@@ -75,13 +54,13 @@ pub(super) fn recovery_step(view: &View, path: &str, record: &ReplicatedVolume) 
 
 /// The restore of a cluster has no preview that could warn of a volume without replicas.
 pub(super) fn place(view: &View, path: &str, restore: &Restore, node: String) -> Step {
-    if restore.purpose == Purpose::Recover && are_dropped(view, path, restore, &node) {
-        return Step::Wait(format!(
+    if restore.purpose == Purpose::Recover && drops_replicas(view, path, restore, &node) {
+        return Step::wait(format!(
             "no connected node that suits its pods can keep replicas. Add one, or make it a local volume with `{}`",
             command(path)
         ));
     }
-    Step::Place(node)
+    Step::Shared(Shared::Place(node))
 }
 
 fn command(path: &str) -> Command {

@@ -3,17 +3,20 @@
 use super::host_paths::{self, advice, as_claim};
 use super::items::Planner;
 use super::plan::{Item, Plan};
-use super::{Step, contents, groups, lineage, lost_node, placement};
+use super::{Step, contents, groups, lineage, lost_node};
 use crate::context::Context;
 use crate::error::conflict;
+use crate::limits::{PREVIEW_OUTAGE, TICK};
 use crate::records::{self, Backup, Method, Restore, Setting, Stage};
+use crate::repositories::Repositories;
 use crate::{Error, Server, catalog, claims};
 use pontoon_api::validation::format;
 use pontoon_identity::Identity;
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::{Request, VerbError, Writer};
-use pontoon_state::records::Record as _;
+use pontoon_repository::internal::target_error;
 use pontoon_state::{Replica, View};
+use pontoon_volume_control::internal::operations::keeps_volumes;
 use pontoon_wire::internal::pontoon::v1 as wire;
 
 /// Restores for a client or for the leader: `plan`, then `examine`, then `execute`.
@@ -21,6 +24,7 @@ pub(crate) struct Restorer<'a> {
     pub(crate) replica: &'a dyn Replica,
     pub(crate) writer: &'a Writer,
     pub(crate) server: &'a dyn Server,
+    pub(crate) repositories: &'a dyn Repositories,
     pub(crate) setting: &'a Setting,
     /// Makes the request of each write. Services need its `addresses`, and a leader its `fence`.
     pub(crate) request: &'a (dyn Fn() -> Result<Request, VerbError> + Sync),
@@ -41,7 +45,7 @@ impl Restorer<'_> {
         }
         let backups = contents::candidates(&view, asked)?;
         drop(view);
-        let contents = contents::find(self.setting, backups, asked).await?;
+        let contents = contents::find(self, backups, asked).await?;
         let view = self.replica.read().await?;
         let request = (self.request)()?;
         let planner = Planner::new(&view, &contents, asked, &request);
@@ -81,12 +85,21 @@ pub(crate) async fn begin(
         replica: &*context.replica,
         writer: &context.writer,
         server: &*context.server,
+        repositories: &*context.repositories,
         setting: &setting,
         request: &request,
     };
-    let mut plan = Box::pin(restorer.plan(&asked)).await?;
+    let examined = async {
+        let mut plan = Box::pin(restorer.plan(&asked)).await?;
+        Box::pin(restorer.examine(&mut plan, &asked)).await?;
+        Ok(plan)
+    };
+    let mut plan = tokio::select! {
+        biased;
+        plan = examined => plan,
+        error = lasting_outage(&setting) => Err(error),
+    }?;
     let backup: Backup = records::get(&context.replica.view(), &plan.backup).unwrap_or_default();
-    Box::pin(restorer.examine(&mut plan, &asked)).await?;
     let images = Vec::from_iter(
         plan.images
             .iter()
@@ -106,6 +119,25 @@ pub(crate) async fn begin(
             .chain(paths)
             .collect(),
     })
+}
+
+/// Ends when calls have waited for the target for too long. Only a person mounts a share again.
+async fn lasting_outage(setting: &Setting) -> Error {
+    let mut since = tokio::time::Instant::now();
+    loop {
+        tokio::time::sleep(TICK).await;
+        match target_error(&setting.target) {
+            error if error.is_empty() => since = tokio::time::Instant::now(),
+            error if !setting.target.is_s3() => return Error::Refused(error),
+            error if since.elapsed() > PREVIEW_OUTAGE => {
+                let seconds = PREVIEW_OUTAGE.as_secs();
+                return Error::Refused(format!(
+                    "the backup target has failed for {seconds} seconds: {error}"
+                ));
+            }
+            _ => {}
+        }
+    }
 }
 
 fn check(view: &View, asked: &wire::RestoreRequest) -> Result<(), Error> {
@@ -144,7 +176,7 @@ fn check(view: &View, asked: &wire::RestoreRequest) -> Result<(), Error> {
         ));
     }
     let node = view.get(&claims::node_key(&asked.node));
-    if !asked.node.is_empty() && !node.is_some_and(|node| placement::keeps_volumes(node)) {
+    if !asked.node.is_empty() && !node.is_some_and(|node| keeps_volumes(node)) {
         let node = &asked.node;
         return Err(Error::Refused(format!(
             "there is no node {node:?} that keeps local volumes"
@@ -156,7 +188,7 @@ fn check(view: &View, asked: &wire::RestoreRequest) -> Result<(), Error> {
 /// Ends the restore of a PVC, with its group.
 pub(crate) async fn cancel(context: &Context, path: &str) -> Result<(), Error> {
     let written = context.write(|draft| {
-        let open = Restore::all(draft.view).filter(|(_, it)| it.stage != Stage::GivenUp);
+        let open = records::restores(draft.view).filter(|(_, it)| it.stage != Stage::GivenUp);
         let group = groups(open)
             .into_iter()
             .find(|group| group.iter().any(|it| it.0 == path));
@@ -170,7 +202,7 @@ pub(crate) async fn cancel(context: &Context, path: &str) -> Result<(), Error> {
                 "the former data is deleted already: wait for the restore, restore another --backup, or delete the PVC",
             ));
         }
-        Step::GiveUp("the restore was cancelled".into()).draft(draft, &group)
+        Step::give_up("the restore was cancelled").draft(draft, &group)
     });
     written.await
 }

@@ -22,7 +22,7 @@ impl Restorer<'_> {
         let view = self.replica.read().await?;
         let backups = contents::candidates(&view, asked)?;
         drop(view);
-        let mut contents = contents::find(self.setting, backups, asked).await?;
+        let mut contents = contents::find(self, backups, asked).await?;
         let (view, name) = (self.replica.read().await?, &asked.namespace);
         if lineage::check(&view, &contents, name, &contents::wanted(asked)).is_err() {
             return Err(Error::Refused(format!(

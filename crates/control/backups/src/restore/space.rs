@@ -1,20 +1,21 @@
 //! Where the volumes of a plan go, and how they get their disk space. Pure.
 
-use super::lost_node::is_lost;
-use super::placement::{Demand, NoPlace, Placement};
+use super::lost_node::{is_lost, is_missing};
 use super::plan::{Item, Obstacle};
 use super::{LEVEL, Member, groups, own_volume, replicas};
 use crate::claims;
 use crate::limits::IMAGE_OVERHEAD_DIVISOR;
-use crate::records::{self, Method, Purpose, Restore, Series, Stage};
+use crate::records::{self, Method, Purpose, Restore, Series};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use pontoon_api::volume::{self, local};
 use pontoon_objects::internal::replication;
 use pontoon_objects::json::meta_text;
 use pontoon_objects::volumes::has_parameter;
-use pontoon_state::records::Record as _;
 use pontoon_state::{View, level};
 use pontoon_types::internal::suggest;
+use pontoon_volume_control::internal::operations::{
+    Demand, NoPlace, Placement, drops_replicas, lock_of, stand_in,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Disks<'a> {
@@ -22,6 +23,8 @@ pub(super) struct Disks<'a> {
     /// The bytes that PVCs use, by `NAMESPACE/CLAIM`, as far as their node has told.
     pub(super) usage: &'a BTreeMap<String, u64>,
     pub(super) may_discard: bool,
+    /// Whether the data is wanted even where its pods have to wait: on a named node, or as a copy.
+    pub(super) may_wait: bool,
     pub(super) now: i64,
 }
 
@@ -35,7 +38,20 @@ struct Footprint {
 
 impl Disks<'_> {
     pub(super) fn assign(&self, items: &mut [Item]) {
-        let mut placement = self.placement(items);
+        if items.iter().all(|it| it.restore.is_none()) {
+            return;
+        }
+        let (view, (others, replaced)) = (self.view, self.operations(items));
+        let mut placement =
+            Placement::new(view, &others, &|node: &str| !is_lost(view, node), self.now);
+        for (_, restore) in replaced {
+            if let Some(node) = &restore.node
+                && claims::volume_named(view, &restore.volume)
+                    .is_some_and(|it| local::awaits_data(&it))
+            {
+                placement.free(node, restore.reserved());
+            }
+        }
         let mut all = BTreeMap::<String, Vec<&mut Item>>::new();
         for item in items {
             if let Some(group) = item.group().map(str::to_owned) {
@@ -53,83 +69,103 @@ impl Disks<'_> {
         }
     }
 
-    /// A restore takes the place of an earlier one, unless that has stopped pods or has other members.
-    fn placement(&self, items: &mut [Item]) -> Placement {
+    /// The operations once the plan is carried out, and those that it ends. A restore takes the place
+    /// of an earlier one, unless that has stopped pods or has other members.
+    fn operations(&self, items: &mut [Item]) -> (Vec<Vec<Member>>, Vec<Member>) {
         let view = self.view;
-        let planned = items
-            .iter()
-            .filter_map(|it| it.restore.clone().map(|restore| (it.path(), restore)));
-        let mut restores: Vec<Member> = planned.collect();
-        let paths: BTreeSet<String> = restores.iter().map(|(path, _)| path.clone()).collect();
-        let (mut busy, mut replaced) = (BTreeSet::<String>::new(), Vec::<Member>::new());
-        for group in groups(Restore::all(view)) {
-            if group
-                .iter()
-                .all(|(path, it)| paths.contains(path) && !it.has_stopped_pods(view, path))
-            {
-                replaced.extend(group);
-            } else if group[0].1.stage != Stage::GivenUp {
-                busy.extend(group.iter().map(|(path, _)| path.clone()));
-                restores.extend(group);
+        let planned = Vec::from_iter(items.iter().filter_map(member));
+        let paths = BTreeSet::from_iter(planned.iter().map(|(path, _)| path.clone()));
+        let (replaced, mut others): (Vec<_>, Vec<_>) =
+            Restore::groups(view).into_iter().partition(|group| {
+                let yields = |path, it: &Restore| {
+                    it.is_over() || (it.is_restore() && !it.has_stopped_pods(view, path))
+                };
+                group
+                    .iter()
+                    .all(|(path, it)| paths.contains(path) && yields(path, it))
+            });
+        let replaced = replaced.concat();
+        for item in items.iter_mut().filter(|it| it.restore.is_some()) {
+            let path = item.path();
+            let holder = Restore::holder(view, &path);
+            // The replicas of a lost node end no switchover.
+            let is_lost = item
+                .restore
+                .as_ref()
+                .is_some_and(|it| it.purpose == Purpose::LostNode);
+            let lock = view
+                .get(&claims::key(&path))
+                .and_then(|it| lock_of(view, it));
+            match (holder, lock) {
+                (Some(it), _) if it.is_restore() && replaced.iter().any(|it| it.0 == path) => {}
+                (Some(it), _) if it.is_restore() => item.block(Obstacle::Busy),
+                (Some(it), _) if it.purpose == Purpose::Move => {
+                    item.block(Obstacle::Moving(it.former_node))
+                }
+                (holder, Some(lock)) if holder.is_some() || !is_lost => {
+                    item.block(Obstacle::Locked(lock))
+                }
+                _ => {}
             }
         }
-        for item in items
-            .iter_mut()
-            .filter(|it| it.restore.is_some() && busy.contains(&it.path()))
-        {
-            item.block(Obstacle::Busy);
-        }
-        let mut placement = Placement::new(
-            view,
-            &restores,
-            &|node: &str| !is_lost(view, node),
-            self.now,
-        );
-        for (_, restore) in replaced {
-            if let Some(node) = &restore.node
-                && claims::volume_named(view, &restore.volume)
-                    .is_some_and(|it| local::awaits_data(&it))
-            {
-                placement.free(node, restore.reserved());
-            }
-        }
-        placement
+        others.extend(groups(planned));
+        (others, replaced)
     }
 
-    fn place(&self, placement: &mut Placement, group: &mut [&mut Item]) -> Result<(), Obstacle> {
-        let restores = group.iter().filter_map(|it| it.restore.as_ref());
-        let Some(restore) = restores
-            .min_by_key(|it| it.purpose != Purpose::Replace)
-            .cloned()
-        else {
-            return Ok(());
-        };
-        let needed = sum(group.iter().map(|it| it.needed_bytes()));
+    fn place(
+        &self,
+        placement: &mut Placement<'_>,
+        group: &mut [&mut Item],
+    ) -> Result<(), Obstacle> {
+        let mut members = Vec::from_iter(group.iter().filter_map(|it| member(it)));
+        members.sort_by(|a, b| a.0.cmp(&b.0));
+        let path = members[0].0.clone();
+        members.sort_by_key(|(_, it)| it.purpose != Purpose::Replace);
+        let restore = &members[0].1;
         let pods = group.iter().flat_map(|it| &it.pods);
-        let pods: Vec<&Pod> = pods.map(|it| &**it).collect();
+        let pods = BTreeMap::from_iter(pods.map(|it| (&it.metadata.name, &**it)));
+        let pods = Vec::from_iter(pods.into_values());
         let former = restore.former_node.as_str();
         let is_tied = !is_lost(self.view, former) && self.have_other_data(group, &pods);
         let wished = Some(restore.wished_node.as_str()).filter(|it| !it.is_empty());
-        let only_node = wished.or(is_tied.then_some(former));
+        let pods = pods.into_iter().enumerate();
         let demand = Demand {
-            restore: &restore,
-            bytes: needed,
-            pods,
-            only_node,
+            group: &members,
+            pods: pods
+                .map(|(at, it)| stand_in(it.clone(), &path, at))
+                .collect(),
+            bytes: sum(group.iter().map(|it| it.needed_bytes())),
+            only_node: wished.or(is_tied.then_some(former)),
+            avoid: &[],
         };
-        let chosen = placement.choose(&demand);
-        match chosen {
-            Ok(node) => {
-                for restore in group.iter_mut().filter_map(|it| it.restore.as_mut()) {
-                    restore.planned_node.clone_from(&node);
-                }
-                Ok(())
+        let mut chosen = placement.choose(&demand);
+        if let Err(NoPlace::Unsuited(why)) = &chosen
+            && self.may_wait
+        {
+            let warning = format!("WARNING: Its pods may stay Pending: {why}");
+            chosen = placement.choose(&demand.clone().relaxed());
+            group[0].notes.extend(chosen.is_ok().then_some(warning));
+        }
+        for item in group.iter_mut() {
+            let is_first = item.path() == path;
+            if let Some(restore) = &mut item.restore {
+                restore.planned_node = chosen.as_ref().cloned().unwrap_or_default();
+                restore.wished_node = demand.only_node.unwrap_or_default().to_owned();
+                restore.pods = if is_first {
+                    demand.pods.clone()
+                } else {
+                    Vec::new()
+                };
             }
+        }
+        match (chosen, demand.only_node) {
+            (Ok(_), _) => Ok(()),
             // Of the nodes that are full, the former one comes first.
-            Err(NoPlace::Full { node, free }) => self.in_place(group, node, needed, free),
-            Err(NoPlace::Unsuited | NoPlace::Unsettled) => {
-                Err(only_node.map_or(Obstacle::NoNode, |it| Obstacle::UnsuitedNode(it.to_owned())))
+            (Err(NoPlace::Full { node, free }), _) => {
+                self.in_place(group, node, demand.bytes, free)
             }
+            (Err(why), None) => Err(Obstacle::NoNode(why.to_string())),
+            (Err(why), Some(node)) => Err(Obstacle::UnsuitedNode(node.to_owned(), why.to_string())),
         }
     }
 
@@ -240,7 +276,7 @@ impl Disks<'_> {
                 "" => restore.former_node.as_str(),
                 planned => planned,
             };
-            if replicas::are_dropped(self.view, &item.path(), restore, node) {
+            if drops_replicas(self.view, &item.path(), restore, node) {
                 item.notes.push(format!(
                     "IT LOSES ITS REPLICAS, because node {node} cannot keep any. `pontoon volume replicate` adds them later."
                 ));
@@ -269,15 +305,21 @@ impl Disks<'_> {
             format!(
                 "ITS CURRENT DATA IS DELETED with volume {volume}, after the whole copy was read."
             )
+        } else if self.view.get(&claims::key(&item.path())).is_some_and(|it| is_missing(it)) {
+            format!("Its present volume is forgotten, because node {node} has lost its data.")
         } else if self.view.get(&claims::node_key(node)).is_none() {
             format!("Its present volume is forgotten, because node {node} was deleted.")
         } else {
             format!(
-                "Its present data stays in volume {volume}, until `{command}`.",
+                "Its present data stays in volume {volume}, until `{command}`. `pontoon undo` switches back.",
                 command = suggest!("pontoon delete pv {}", volume)
             )
         });
     }
+}
+
+fn member(item: &Item) -> Option<Member> {
+    Some((item.path(), item.restore.clone()?))
 }
 
 fn sum(bytes: impl Iterator<Item = i64>) -> i64 {

@@ -5,7 +5,7 @@ use super::copies::Choice;
 use super::items::Planner;
 use super::lost_node::{is_lost, lost_node_of};
 use super::plan::{Action, Item, Obstacle};
-use super::{LEVEL, belongs_to, own_volume, replicas, step, volume_name};
+use super::{LEVEL, belongs_to, own_volume, replicas, volume_name};
 use crate::error::readable;
 use crate::limits::IMAGE_OVERHEAD_DIVISOR;
 use crate::records::{self, Backup, Entry, Origin, Purpose, Restore, Series, Source, Stage};
@@ -17,7 +17,9 @@ use pontoon_api::volume::{self, local};
 use pontoon_objects::internal::replication;
 use pontoon_state::{Key, Object, level};
 use pontoon_types::internal::suggest;
+use pontoon_volume_control::internal::operations::new_volume_name;
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 impl Planner<'_> {
     /// The items for the PVC that was asked for. Under its own name it brings its group along.
@@ -140,7 +142,10 @@ impl Planner<'_> {
                 .is_some_and(|(then, now)| is_left_by(claim, &then, &now));
         if self.fill(claim, item) {
             item.notes.extend(is_ours.then(|| {
-                format!("Volume {name} still has its data, which may be newer. `pontoon undo` of the deletion gets that back.")
+                format!(
+                    "Volume {name} still has its data, which may be newer. `pontoon undo` of the deletion gets that back, or after this restore `{command}`.",
+                    command = suggest!("pontoon restore pv/{}", name)
+                )
             }));
             return;
         }
@@ -155,7 +160,7 @@ impl Planner<'_> {
 
     /// A PVC that exists is filled only if an earlier restore has left it without a volume.
     fn keep(&self, claim: &Object, present: &Object, item: &mut Item) {
-        let earlier = records::get::<Restore>(self.view, &present.key.path());
+        let earlier = records::restore(self.view, &present.key.path());
         let has_data = own_volume(self.view, present).is_some_and(|it| !local::awaits_data(&it));
         let command = suggest!("pontoon restore pvc/{} -n {}", present.key.name, self.to);
         let has_copy = self.copies.contains_key(&*claim.key.name);
@@ -216,9 +221,9 @@ impl Planner<'_> {
             .unwrap_or_default();
         let (source, name) = (
             self.source(claim, volume, choice),
-            step::new_volume_name(self.request),
+            new_volume_name(self.request),
         );
-        let mut restore = Restore::new(Purpose::Create, source, &node, name);
+        let mut restore = crate::restore::new_restore(Purpose::Create, source, &node, name);
         restore.claim_uid.clone_from(&item.uid);
         restore.wished_node.clone_from(&self.asked.node);
         restore.group = format!("{}-{:016x}-{:08}", self.to, self.id, choice.group);
@@ -259,6 +264,16 @@ impl Planner<'_> {
         if item.pods.is_empty() && self.asked.node.is_empty() {
             let earlier = self.contents.users.get(item.name()).into_iter().flatten();
             item.pods = earlier.map(|(_, pod)| pod.clone()).collect();
+            // The pods that they want to be near come with the same restore.
+            for pod in &mut item.pods {
+                if let Some(affinity) = Arc::make_mut(pod)
+                    .spec
+                    .as_mut()
+                    .and_then(|it| it.affinity.as_mut())
+                {
+                    affinity.pod_affinity = None;
+                }
+            }
         }
         item.restore = Some(restore);
         true
@@ -270,28 +285,16 @@ impl Planner<'_> {
 
     /// A PVC that had no volume gets one as its class would make it.
     fn source(&self, claim: &Object, known: Option<PersistentVolume>, choice: &Choice) -> Source {
-        let capacity = known.as_ref().map_or(0, |it| volume::capacity(it).units());
-        let attributes = known.as_ref().map(replication::attributes);
-        let (attributes, policy) = match known.and_then(|it| it.spec) {
-            Some(spec) => (attributes, spec.persistent_volume_reclaim_policy),
-            None => {
-                let class = class_key(claim)
-                    .and_then(|key| readable(self.view.get(&key)?.content::<StorageClass>()));
-                let class = class
-                    .filter(|it| it.provisioner == local::DRIVER)
-                    .unwrap_or_default();
-                (class.parameters, class.reclaim_policy)
-            }
-        };
-        Source {
-            series: claim.key.path(),
-            master_key: choice.master_key.clone(),
-            backup: choice.backup.clone(),
-            copy: choice.copy.clone(),
-            capacity: capacity.max(requested(claim)),
-            attributes: attributes.unwrap_or_default(),
-            reclaim_policy: policy.unwrap_or_else(|| "Retain".to_owned()),
+        let is_known = known.is_some();
+        let mut source = choice.source(&claim.key.path(), &known.unwrap_or_default());
+        source.capacity = source.capacity.max(requested(claim));
+        let class = class_key(claim)
+            .and_then(|key| readable(self.view.get(&key)?.content::<StorageClass>()));
+        if let Some(class) = class.filter(|it| !is_known && it.provisioner == local::DRIVER) {
+            source.attributes = class.parameters.unwrap_or_default();
+            source.reclaim_policy = class.reclaim_policy.unwrap_or(source.reclaim_policy);
         }
+        source
     }
 
     /// The class of volumes that are made by hand is often only a name.
@@ -314,7 +317,7 @@ impl Planner<'_> {
                 return item.block(Obstacle::NotLocal);
             };
             keep_replicas(&volume, item, restore);
-            let is_given_up = place.node == self.asked.lost_node
+            let is_given_up = (place.node == self.asked.lost_node && is_lost(view, &place.node))
                 || view.get(&claims::node_key(&place.node)).is_none();
             restore.purpose = match is_given_up && level::of(view) >= LEVEL {
                 true => Purpose::LostNode,

@@ -2,18 +2,20 @@
 
 use super::plan::{Action, Item, Plan};
 use super::request::Restorer;
-use super::{LEVEL, owners, step, volumes};
+use super::{LEVEL, owners, volumes};
 use crate::error::conflict;
 use crate::records::{self, Backup, Method, Restore};
 use crate::{Error, claims, target};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, ServiceAccount};
 use k8s_openapi::api::rbac::v1::Role;
 use pontoon_api::quantity::Quantity;
+use pontoon_objects::internal::operation::Requester;
 use pontoon_objects::json::{items, namespace_key};
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Request, Start, Stop, Target};
 use pontoon_state::records::Record as _;
 use pontoon_state::{Key, View, level};
+use pontoon_volume_control::internal::operations::drop_volume;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -195,13 +197,22 @@ impl<'a> Batch<'a> {
         }
         if let Some(restore) = &item.restore {
             let path = item.path();
-            if let Some(earlier) = records::get::<Restore>(draft.view, &path) {
-                if earlier.has_stopped_pods(draft.view, &path) {
-                    return Err(conflict(format!("PVC {path} is being restored")));
+            if let Some(earlier) = Restore::holder(draft.view, &path) {
+                if !earlier.is_restore() || earlier.has_stopped_pods(draft.view, &path) {
+                    return Err(conflict(format!("PVC {path} {earlier}")));
                 }
-                step::drop_volume(draft, &earlier)?;
+                drop_volume(draft, &earlier)?;
             }
-            records::put(draft, &path, restore);
+            let attribution = draft.request.attribution.as_ref();
+            let requester = attribution.map(|it| Requester::of(&it.author));
+            records::put(
+                draft,
+                &path,
+                &Restore {
+                    requester,
+                    ..restore.clone()
+                },
+            );
         }
         Ok(())
     }
@@ -246,6 +257,8 @@ fn check_replaced(draft: &mut Draft<'_>, target: &Target, item: &Item) -> Result
         return Err(conflict(format!("PVC {} was deleted", item.path())));
     }
     let current = draft.current(target)?;
+    // A move in the form of 0.3.0 has another record, and writes the PVC when it begins.
+    draft.require(current.object);
     let capacity = item.restore.as_ref().map_or(0, |it| it.source.capacity);
     if draft.request.dry_run && capacity > volumes::requested(current.object) {
         let mut grown = current.value.clone();

@@ -267,7 +267,17 @@ fn progress(view: &View, namespace: &str) -> wire::BackupProgress {
             backup.target_error = job.target_error;
         }
     }
-    let restores = Restore::all(view).filter_map(|(path, restore)| {
+    let is_shown =
+        |it: &Restore| it.is_restore() && (it.stage != Stage::Done || !it.waiting.is_empty());
+    let restores = Restore::all(view).filter_map(|(path, mut it)| {
+        if it.failed_restore.is_empty() {
+            return is_shown(&it).then_some((path, it));
+        }
+        (it.stage, it.waiting) = (Stage::GivenUp, String::new());
+        it.error = std::mem::take(&mut it.failed_restore);
+        Some((path, it))
+    });
+    let restores = restores.filter_map(|(path, restore)| {
         let (own, claim) = claims::split(&path);
         let total_bytes = restore.source.copy.bytes;
         let mut waiting = restore.waiting;
@@ -280,10 +290,15 @@ fn progress(view: &View, namespace: &str) -> wire::BackupProgress {
                 }
                 job.done_bytes
             }
-            Stage::Switched { .. } => total_bytes,
-            Stage::Open | Stage::GivenUp => 0,
+            Stage::Switched { .. } | Stage::Done => total_bytes,
+            Stage::Open | Stage::Stopped | Stage::GivenUp => 0,
         };
         Some(wire::RestoreProgress {
+            misfit: if restore.stage == Stage::Done {
+                waiting.clone()
+            } else {
+                String::new()
+            },
             namespace: own.to_owned(),
             claim: claim.to_owned(),
             done_bytes: done_bytes.min(total_bytes),

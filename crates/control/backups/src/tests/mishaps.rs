@@ -3,7 +3,7 @@
 use super::restores::{VOLUMES, ask, request};
 use super::stage::{Stage, as_admin};
 use crate::catalog;
-use crate::records::{self, ONLY, Restore, Setting};
+use crate::records::{self, ONLY, Setting};
 use pontoon_fixtures::{Edit as _, pod, pvc_volume};
 use pontoon_repository::{FileKind, NewSnapshot, Progress};
 use pontoon_wire::internal::node::v1 as node;
@@ -63,8 +63,7 @@ async fn damage_that_a_restore_meets_is_a_problem_until_a_check_finds_none() {
         }
         let error = "the repository is damaged: a pack is missing";
         stage.end_job("a", error).await;
-        let failed =
-            |view: &_| records::get::<Restore>(view, "shop/a").filter(|it| it.failures > 0);
+        let failed = |view: &_| records::restore(view, "shop/a").filter(|it| it.failures > 0);
         stage.until(failed).await;
         assert_eq!(checked(&stage).await.contains("is damaged"), is_true);
         assert_eq!(stage.status().await.claims[0].problem.is_some(), is_true);
@@ -89,7 +88,7 @@ async fn the_code_of_a_failed_restore_starts_a_check_and_its_words_do_not() {
         };
         stage.report(&id, &job, result).await;
         stage
-            .until(|view| records::get::<Restore>(view, "shop/a").filter(|it| it.error == error))
+            .until(|view| records::restore(view, "shop/a").filter(|it| it.error == error))
             .await;
         assert_eq!(requested().await > before, is_damaged, "{error}");
     }
@@ -127,7 +126,7 @@ async fn the_restore_of_a_namespace_tells_of_a_kept_volume_with_newer_data() {
 async fn the_archive_of_a_failed_backup_is_removed_and_that_of_an_earlier_epoch_stays() {
     let stage = backed_up().await;
     let mut setting: Setting = records::get(&stage.view(), ONLY).unwrap();
-    let repository = catalog::open_objects(&setting).unwrap();
+    let repository = catalog::open(&setting.target, catalog::OBJECTS, &setting.master_key).unwrap();
     let upload = |setting: &Setting| {
         let tags = catalog::tags(setting, "19700101-000000");
         let new = NewSnapshot::new(jiff::Timestamp::UNIX_EPOCH, "pontoon", tags);

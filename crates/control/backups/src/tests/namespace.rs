@@ -3,9 +3,7 @@
 use super::mishaps::backed_up;
 use super::restores::{ask, request};
 use super::stage::Stage;
-use crate::records::Restore;
 use pontoon_fixtures::{Edit as _, condition, deployment, object, pod};
-use pontoon_state::records::Record as _;
 use serde_json::{Value, json};
 
 /// Gives an object a ConfigMap as its controller.
@@ -107,7 +105,7 @@ async fn places(room: [&str; 2]) -> Vec<String> {
     }
     stage.restore("", "trial", false).await.unwrap();
     let nodes = stage.until(|view| {
-        Restore::all(view)
+        crate::records::restores(view)
             .map(|(_, it)| it.node)
             .collect::<Option<Vec<_>>>()
     });

@@ -4,7 +4,7 @@ use super::mishaps::backed_up;
 use super::restores::{CLAIMS, VOLUMES, ask, is_noted, request, tells};
 use super::stage::Stage;
 use crate::claims;
-use crate::records::{self, Purpose, Restore, Series};
+use crate::records::Purpose;
 use pontoon_fixtures::Store as _;
 use pontoon_objects::internal::replication::{NODE_REPLICATES, ReplicatedVolume};
 use pontoon_replication::internal::{
@@ -29,10 +29,9 @@ async fn replicated() -> (Stage, ReplicatedVolume) {
 fn recover(stage: &Stage, record: &mut ReplicatedVolume) {
     record.protocol.distrust();
     stage.store.put_record("pv-a", &*record);
-    let series: Series = records::get(&stage.view(), "shop/a").unwrap();
     let volume = claims::volume_named(&stage.view(), "pv-a").unwrap();
-    let source = claims::source("shop/a", &series, "a", &volume).unwrap();
-    let mut restore = Restore::new(Purpose::Recover, source, "n1", "pv-a".into());
+    let source = super::source_of(&stage.view(), "shop/a", &volume);
+    let mut restore = crate::restore::new_restore(Purpose::Recover, source, "n1", "pv-a".into());
     (restore.claim_uid, restore.node) = ("a".into(), Some("n1".into()));
     stage.store.put_record("shop/a", &restore);
 }

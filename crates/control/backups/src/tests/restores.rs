@@ -7,6 +7,7 @@ use crate::records::{self, Job, Restore};
 use pontoon_fixtures::{Edit as _, object, owner};
 use pontoon_repository::FileKind;
 use pontoon_state::records::Record as _;
+use pontoon_state::{Key, View};
 use pontoon_wire::internal::pontoon::v1 as wire;
 use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use serde_json::{Value, json};
@@ -92,7 +93,7 @@ fn volume_of(stage: &Stage, claim: &str) -> Value {
 pub(super) async fn tells(stage: &Stage, words: &str) {
     let has_words = |it: &Restore| it.waiting.contains(words) || it.error.contains(words);
     stage
-        .until(|view| records::get::<Restore>(view, "shop/a").filter(has_words))
+        .until(|view| records::restore(view, "shop/a").filter(has_words))
         .await;
 }
 
@@ -206,6 +207,15 @@ async fn a_cancel_gives_all_pvcs_of_a_pod_their_volumes_back_until_the_switch() 
     stage.end_job("b", "").await;
     tells(&stage, "must end").await;
     cancel(&stage, "a").await.unwrap_err();
+
+    // The undo of this deletion names the restored volume.
+    let restored = volume_of(&stage, "a");
+    stage.remove(CLAIMS, "shop", "a");
+    stage.remove("pods", "shop", "p");
+    stage.restores_ended().await;
+    assert!(
+        stage.get(VOLUMES, "", restored.as_str().unwrap())["spec"]["claimRef"]["uid"].is_string()
+    );
 }
 
 #[tokio::test]
@@ -285,7 +295,7 @@ async fn current_data_is_discarded_only_on_request_and_for_a_copy_that_was_read(
         assert!(refusal.message().contains("cannot be read"), "{refusal}");
         flip();
     }
-    assert_eq!(Restore::all(&stage.view()).count(), 0);
+    assert_eq!(records::restores(&stage.view()).count(), 0);
 
     stage.edit([VOLUMES, "", "pv-a"], |it| {
         it["metadata"]["finalizers"] = json!(["pontoon/local-data"]);
@@ -342,6 +352,37 @@ async fn one_request_restores_a_lost_node_unless_it_returns() {
     assert_eq!(job.node, "n2");
     assert_eq!(volume_of(&stage, "a"), job.volume);
     assert!(stage.get("pods", "shop", "p").is_null());
+}
+
+#[tokio::test]
+async fn a_node_that_was_installed_again_gets_its_volumes_from_the_backup() {
+    let stage = backed_up().await;
+    add_pod(&stage, &["a"]);
+    let missing = json!([{"type": "DataMissing", "status": "True"}]);
+    stage.set([CLAIMS, "shop", "a"], "/status/conditions", missing);
+    let claim = stage.status().await.claims.remove(0);
+    assert_eq!(claim.problem.unwrap().next, "pontoon restore node/n1");
+    ask(&stage, &lost_node()).await.unwrap();
+    assert_eq!(stage.end_job("a", "").await.node, "n1");
+    let is_forgotten = |view: &View| view.get(&Key::new(VOLUMES, "", "pv-a")).is_none();
+    stage.until(is_forgotten).await;
+}
+
+#[tokio::test]
+async fn a_restore_is_given_up_if_the_present_volume_is_deleted_meanwhile() {
+    let stage = backed_up().await;
+    stage.restore("a", "", false).await.unwrap();
+    let volume = [VOLUMES, "", "pv-a"];
+    stage.set(volume, "/metadata/finalizers", ["pontoon/local-data"]);
+    stage.set(volume, "/spec/persistentVolumeReclaimPolicy", "Delete");
+    stage.set(
+        volume,
+        "/metadata/deletionTimestamp",
+        "2026-01-01T00:00:00Z",
+    );
+    stage.end_job("a", "").await;
+    tells(&stage, "would take the present data along").await;
+    assert_eq!(volume_of(&stage, "a"), "pv-a");
 }
 
 #[tokio::test]

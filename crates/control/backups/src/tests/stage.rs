@@ -2,8 +2,8 @@
 
 use super::cheap_keys::{self, CheapKeys};
 use super::restores::{ask, request};
-use crate::context::run_with;
-use crate::records::{self, Backup, Job, Restore};
+use crate::context::with_repositories;
+use crate::records::{self, Backup, Job};
 use crate::rehearsal::{Rehearsals, Run};
 use crate::service::{ForClients, ForNodes};
 use crate::{Backups, Right, Server, catalog, target};
@@ -189,8 +189,14 @@ impl Stage {
         let world = World::new(outside.clone(), Arc::new(SystemEntropy));
         let host = Box::new(Host(store.clone(), outside.clone(), world.clone()));
         let writer = Writer::new(store.clone(), Arc::new(NoWebhooks));
-        let backups = Backups::new(store.clone(), writer, world, cluster.to_owned(), host);
-        let task = tokio::spawn(run_with(backups.clone(), &CheapKeys));
+        let backups = with_repositories(
+            (store.clone(), writer),
+            world,
+            cluster.to_owned(),
+            host,
+            Box::new(CheapKeys),
+        );
+        let task = tokio::spawn(backups.clone().run());
         store.put(object("v1", "Namespace", "shop"));
         Self {
             store,
@@ -288,7 +294,9 @@ impl Stage {
     pub(super) fn add_node(&self, name: &str) {
         let labels = json!({"pontoon/local-volumes": "true"});
         let metadata = json!({"name": name, "labels": labels, "creationTimestamp": self.outside.now().to_string()});
-        self.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata}));
+        self.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": {
+            "allocatable": {"pods": "9", "cpu": "1", "memory": "1Gi"}, "conditions": [{"type": "Ready", "status": "True"}],
+        }}));
     }
 
     /// A bound claim with a local volume on a node, or without a node on nfs.
@@ -314,7 +322,8 @@ impl Stage {
     }
 
     pub(super) async fn restores_ended(&self) {
-        self.until(|view| Restore::all(view).count() == 0).await;
+        self.until(|view| records::restores(view).count() == 0)
+            .await;
     }
 
     pub(super) async fn jobs_ended(&self) {

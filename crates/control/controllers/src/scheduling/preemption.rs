@@ -153,7 +153,7 @@ impl Scheduling {
                 self.unreserve(pod.key());
             }
         }
-        decisions.extend(self.place_batch(&batch));
+        decisions.extend(self.place_with_arrivals(&batch));
         let unplaced = preemptors.into_iter().chain(batch).filter(|pod| {
             pod.priority() > self.preemption.lowest
                 && !self.allocator.is_deferred(pod)

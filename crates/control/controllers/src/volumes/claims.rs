@@ -17,6 +17,7 @@ use pontoon_api::volume::{self, local};
 use pontoon_api::{Part, Resource as _};
 use pontoon_objects::admission::claims::default_class;
 use pontoon_objects::internal::label;
+use pontoon_objects::internal::operation::is_stopped;
 use pontoon_state::{Change, Key, View};
 use pontoon_types::internal::conditions::{self, Conditions as _};
 
@@ -89,6 +90,9 @@ impl Controller for ClaimController {
             Some(volume) if volume.is_for(&claim) => {
                 return if was_bound && volume.claim_uid().is_some() {
                     follow(claim, volume, context)
+                } else if is_stopped(&claim.object) {
+                    // It returns to this volume, and pods still have the other.
+                    Ok(Plan::default())
                 } else {
                     bind(claim, volume)
                 };

@@ -7,10 +7,10 @@ use crate::controller::{Intent, PlanError};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use pontoon_api::Part;
 use pontoon_api::volume;
+use pontoon_objects::internal::operation::is_stopped;
 use pontoon_objects::internal::replication::SWITCHING;
 use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach, only_node};
 use pontoon_state::{Key, View};
-use pontoon_types::internal::conditions::Conditions as _;
 use std::collections::BTreeMap;
 
 /// How far a claim has come. A pod is as far as the last of its claims.
@@ -43,8 +43,8 @@ impl Wanted {
             if claim.base.meta.deleting {
                 return Err(unusable(&name, "is being deleted"));
             }
-            if is_handed_over(&claim) {
-                return Err(unusable(&name, "is moving to another node"));
+            if is_stopped(&claim.object) {
+                return Err(unusable(&name, "is moving to another volume"));
             }
             if source.ephemeral.is_some() && !volume::is_made_for(&claim.object, pod) {
                 return Err(unusable(&name, "was not made for this pod"));
@@ -148,12 +148,6 @@ impl Wanted {
         }
         Ok(writes)
     }
-}
-
-/// Whether a move has stopped the claim's pods for its last pass.
-fn is_handed_over(claim: &Claim) -> bool {
-    let moving = claim.object.condition("Moving");
-    moving.is_some_and(|it| it.reason.as_deref() == Some("Stopped"))
 }
 
 fn unusable(claim: &str, why: &str) -> PlanError {

@@ -7,7 +7,8 @@ use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::volume::{self, local};
 use pontoon_api::{Part, Resource as _};
-use pontoon_objects::volumes::{KEPT, kept_since};
+use pontoon_objects::internal::Retention;
+use pontoon_objects::volumes::KEPT;
 use pontoon_state::{Change, Key, View};
 use std::time::Duration;
 
@@ -81,12 +82,13 @@ impl Controller for VolumeController {
         {
             return volume.write(Part::Main);
         }
-        if let Some(since) = kept_since(view, &volume.object).filter(|_| stays) {
+        if stays && let Retention::Kept(since) = Retention::of(view, &volume.object) {
             // Only time that this leader saw pass counts, so a wrong clock deletes nothing.
             let since = since.max(context.liveness.clock_steady_since());
             return Ok(kept::expire(volume, since, context.now));
         }
-        if phase == "Released" && stays && local::takes_data_along(&volume.object) {
+        let is_orphaned = phase == "Released" && claim.is_none();
+        if is_orphaned && stays && local::takes_data_along(&volume.object) {
             let message =
                 "the PVC is missing and the data is kept; delete this volume to delete the data";
             return Ok(volume.tell(EventType::Warning, "VolumeKept", message));

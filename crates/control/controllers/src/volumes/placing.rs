@@ -87,6 +87,22 @@ impl Claimants {
         self.claims.contains_key(pod)
     }
 
+    /// The claims of a pod.
+    pub(crate) fn claims_of(&self, pod: &Key) -> &[Key] {
+        self.claims.get(pod).map_or(&[], Vec::as_slice)
+    }
+
+    /// How many pods with one of these claims count on a node.
+    pub(crate) fn count_on(&self, claims: &[Key], node: &str, cluster: &Cluster) -> usize {
+        let users = claims.iter().filter_map(|it| self.users.get(it)).flatten();
+        let is_there = |pod: &&Key| {
+            cluster
+                .node_of(&pod.path())
+                .is_some_and(|it| it.as_str() == node)
+        };
+        BTreeSet::from_iter(users.filter(is_there)).len()
+    }
+
     pub(crate) fn observe(&mut self, change: &Change) {
         let object = change.object();
         if provision::may_allow_replicas(change) {

@@ -102,6 +102,15 @@ fn a_volume_whose_claim_is_merely_missing_keeps_its_data() {
     assert_eq!(plan.events[0].reason, "VolumeKept");
 }
 
+#[test]
+fn the_former_volume_of_a_restored_claim_keeps_its_data_without_a_warning() {
+    let [mut claim, mut volume] = bound("Delete");
+    claim["spec"]["volumeName"] = json!("restored");
+    volume["status"]["phase"] = json!("Released");
+    let plan = World::of([claim, volume]).plan(&VolumeController, "persistentvolumes//v");
+    assert!(plan.writes.is_empty() && plan.events.is_empty());
+}
+
 /// As `bound`, once the node has made the volume and somebody has deleted the claim.
 fn deleted() -> [Value; 2] {
     let [mut claim, mut volume] = bound("Delete");
@@ -302,7 +311,7 @@ fn the_volume_that_a_claim_has_moved_from_is_deleted_after_a_day() {
 
 #[test]
 fn a_pod_waits_during_the_last_pass_of_a_move() {
-    for (stage, said) in [("Copying", "b"), ("Stopped", "is moving to another node")] {
+    for (stage, said) in [("Copying", "b"), ("Stopped", "is moving to another volume")] {
         let [mut claim, volume] = bound("Delete");
         claim["status"]["conditions"] =
             json!([{"type": "Moving", "status": "True", "reason": stage}]);

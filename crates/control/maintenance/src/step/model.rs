@@ -213,6 +213,7 @@ impl Cluster {
             )
         });
         Observation {
+            operations: Default::default(),
             now: Duration::from_secs(self.now),
             leader: self.leader as u64,
             unhealthy_voters: self.voters_down(),

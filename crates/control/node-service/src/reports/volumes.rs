@@ -5,11 +5,9 @@ mod notes;
 
 use super::Reporter;
 use k8s_openapi::api::core::v1::PersistentVolume;
-use pontoon_api::Resource as _;
 use pontoon_api::volume::local;
 use pontoon_objects::VerbError;
-use pontoon_objects::internal::core_target;
-use pontoon_volume_control::internal::orders::order;
+use pontoon_volume_control::internal::orders;
 use pontoon_wire::internal::node::v1::{VolumeOrder, VolumeReport, volume_order::Wish};
 use serde_json::{Value, json};
 
@@ -23,25 +21,10 @@ impl Reporter {
         let Some(done) = &report.order else {
             return Ok(());
         };
-        let target = core_target(PersistentVolume::RESOURCE, "", &done.name);
+        let directory = report.error.is_empty().then_some(report.directory.as_str());
         let written = self.write(|draft| {
-            let standing = order(draft.view, node, &target.key());
-            let Some((_, volume)) = standing.filter(|(order, _)| order.wish == done.wish) else {
-                return Ok(None);
-            };
-            if report.error.is_empty() {
-                let current = draft.current(&target)?;
-                let mut object = current.value.clone();
-                let metadata = &mut object["metadata"];
-                if done.wish() != Wish::Delete {
-                    metadata["annotations"][local::BYTES] = done.bytes.to_string().into();
-                    metadata["annotations"][local::DIRECTORY] = report.directory.as_str().into();
-                } else if let Some(finalizers) = metadata["finalizers"].as_array_mut() {
-                    finalizers.retain(|name| name != local::FINALIZER);
-                }
-                draft.amend(&target, &current, object)?;
-            }
-            Ok(event(node, done, report, &volume))
+            let volume = orders::report(draft, node, done, directory)?;
+            Ok(volume.and_then(|it| event(node, done, report, &it)))
         });
         if let Some(event) = written.await?.result {
             self.write_events(node, &[event.to_string().into()]).await;

@@ -25,7 +25,7 @@ impl NodeService {
         &self,
         order: &StartMovesRequest,
     ) -> Result<Vec<VolumeMove>, VerbError> {
-        volumes::start_moves(&self.inner.reporter.store(), order).await
+        volumes::start_moves(&self.inner.reporter.store(), order, volumes::Locked::Refuse).await
     }
 
     /// Gives a move when it is newer than a revision, or after a second.

@@ -40,6 +40,8 @@ pub struct Attribution {
 pub(crate) struct Recording {
     writes: Vec<u32>,
     dependents: Vec<Arc<Object>>,
+    /// Whose earlier request a task of the leader completes.
+    author: Option<Author>,
 }
 
 impl Attribution {
@@ -80,6 +82,12 @@ fn attribution<'r>(request: &'r Request, target: &Target, key: &Key) -> Option<&
 }
 
 impl Recording {
+    /// Notes the write with this index in another's name.
+    pub(crate) fn attribute(&mut self, author: Author, write: usize) {
+        self.author = Some(author);
+        self.writes.extend(u32::try_from(write));
+    }
+
     /// Notes that the write with this index creates an object.
     pub(crate) fn created(&mut self, request: &Request, target: &Target, key: &Key, write: usize) {
         if attribution(request, target, key).is_some_and(|it| !it.is_operator) {
@@ -127,14 +135,15 @@ impl Recording {
 
     /// Adds the note. It must be the transaction's last write.
     pub(crate) fn write(mut self, view: &View, request: &Request, transaction: &mut Transaction) {
-        let Some(attribution) = &request.attribution else {
+        let own = request.attribution.as_ref().map(|it| &it.author);
+        let Some(author) = self.author.as_ref().or(own) else {
             return;
         };
         if self.writes.is_empty() || level::of(view) < level::BACKUPS {
             return;
         }
         let mut note = Note::default();
-        note.author = attribution.author.clone();
+        note.author = author.clone();
         note.writes = self.writes;
         // If not all fit, claims matter most, and small objects cost least.
         self.dependents

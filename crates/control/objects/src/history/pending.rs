@@ -1,19 +1,26 @@
-//! The deletion of a PVC that a pod holds up. An undo cancels it: to wait would let a StatefulSet
-//! make an empty PVC first.
+//! The deletion of a PVC that a pod holds up, or of a volume that a PVC does. An undo cancels it: to
+//! wait would let a StatefulSet make an empty PVC first.
 
 use super::revive::owner;
 use crate::limits::OWNER_LEVELS;
 use crate::members::remove_at;
 use crate::summaries::PodSummary;
-use k8s_openapi::api::core::v1::{Namespace, Pod};
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, Pod};
 use pontoon_api::volume::{CLAIM_PROTECTION, CLAIMS};
 use pontoon_state::{Key, Meta, Object, View};
 use serde_json::Value;
 use std::sync::Arc;
 
-/// Whether it is such a PVC, and nothing would delete it again.
-pub(super) fn can_be_cancelled(view: &View, claim: &Object) -> bool {
-    let (key, meta) = (&claim.key, &claim.meta);
+/// Whether it is such an object, and nothing would delete it again.
+pub(super) fn can_be_cancelled(view: &View, object: &Object) -> bool {
+    let (key, meta) = (&object.key, &object.meta);
+    if key.is::<PersistentVolume>() {
+        let is_bound = |it: PersistentVolume| {
+            let phase = it.status.as_ref().and_then(|it| it.phase.as_deref());
+            phase == Some("Bound") && crate::volumes::owner(view, &it).is_some()
+        };
+        return meta.deleting && object.content().is_ok_and(is_bound);
+    }
     let namespace = view.get(&Key::of::<Namespace>("", &key.namespace));
     &*key.resource == CLAIMS
         && meta.deleting

@@ -4,6 +4,7 @@ use super::cascade::is_derived;
 use super::pending::can_be_cancelled;
 use super::revive::{reason_to_stay_gone, stays_as_it_is};
 use super::subjects::{Later, Subject, Undo};
+use super::switch::take_back_switch;
 use super::{Sees, type_name};
 use crate::json::items;
 use crate::limits::{OWNER_LEVELS, UNDO_BYTES, UNDO_OBJECTS};
@@ -76,6 +77,9 @@ pub struct Step {
     pub awaits: Option<Key>,
     /// It is left to a further transaction.
     pub is_deferred: bool,
+    /// The volume that a PVC gets back. The caller of [`Reversal`](super::Reversal) begins that.
+    #[doc(hidden)]
+    pub returns_to: Option<String>,
 }
 
 impl Step {
@@ -85,7 +89,7 @@ impl Step {
         self.deed != Deed::Keep && !self.is_deferred
     }
 
-    fn keep(&mut self, why: &str) {
+    pub(super) fn keep(&mut self, why: &str) {
         self.deed = Deed::Keep;
         self.notes.push(why.to_owned());
     }
@@ -135,6 +139,7 @@ impl Undo {
             notes: Vec::new(),
             awaits: None,
             is_deferred: false,
+            returns_to: None,
         };
         let present = view.stored(key).map(Stored::object);
         let (present, standing) = (present.as_deref(), subject.standing());
@@ -155,6 +160,9 @@ impl Undo {
                 take_back_deletion(&mut step, view, before, present);
             }
             Some(before) => take_back_change(&mut step, subject, before, present),
+        }
+        if let Some(present) = present.filter(|it| !it.meta.deleting && step.awaits.is_none()) {
+            take_back_switch(&mut step, view, subject, present);
         }
         if step.deed != Deed::Keep && !is_halfway {
             let by_people = changed_since(subject, &standing, present)
@@ -283,13 +291,13 @@ fn take_back_deletion(step: &mut Step, view: &View, before: &Object, present: Op
     if is_derived(&before.key, &before.meta) {
         return step.keep("its controller makes another when it needs one");
     }
-    if let Some(why) = reason_to_stay_gone(before) {
-        return step.keep(why);
-    }
     if present.is_some_and(|it| it.meta.uid == before.meta.uid && can_be_cancelled(view, it)) {
         step.deed = Deed::Change;
         let note = "its deletion is cancelled, and it keeps its data";
         return step.notes.push(note.to_owned());
+    }
+    if let Some(why) = reason_to_stay_gone(before) {
+        return step.keep(why);
     }
     step.deed = Deed::Create;
     let key = &before.key;
@@ -321,7 +329,7 @@ fn take_back_deletion(step: &mut Step, view: &View, before: &Object, present: Op
     }
     step.deed = Deed::Replace;
     if &*key.resource == CLAIMS {
-        let why = "another PVC of this name exists. To get the old data, stop what uses and makes \
+        let why = "another PVC of this name exists. To get the old one, stop what uses and makes \
                    that PVC, delete it, and undo with --force";
         step.conflict = Some(why.to_owned());
     }

@@ -6,7 +6,7 @@ use super::{Deed, Step, Undo};
 use crate::json::{encoded, meta_text};
 use crate::namespaces::is_of_present_namespace;
 use crate::{Catalogue, Draft, Effect, Foreseen, Stop, Target, VerbError, fields};
-use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Service};
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Service};
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_api::volume::{CLAIMS, VOLUMES, local};
 use pontoon_api::{Part, Verb};
@@ -161,6 +161,15 @@ impl<'a> Reversal<'a> {
                 cancel_deletion(&mut kept);
                 Ok(Outcome {
                     object: Some(draft.amend(&target, &current, kept)?.object),
+                    ..Outcome::default()
+                })
+            }
+            Deed::Change if let Some(volume) = &step.returns_to => {
+                self.permit_change(&target)?;
+                let mut claim: PersistentVolumeClaim = object.decode()?;
+                claim.spec.get_or_insert_default().volume_name = Some(volume.clone());
+                Ok(Outcome {
+                    object: serde_json::to_value(claim).ok(),
                     ..Outcome::default()
                 })
             }

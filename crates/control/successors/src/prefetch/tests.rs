@@ -97,10 +97,17 @@ impl Scene {
     }
 
     async fn prepare(&self) -> Vec<Holdup> {
-        let store = Runner::new(self.store.clone()).current_term().unwrap();
-        Box::pin(prepare_drain(&store, &self.world, "a"))
-            .await
-            .unwrap()
+        let world = self.world.clone();
+        let store = OwnStore {
+            replica: self.store.clone(),
+            writer: pontoon_objects::Writer::new(
+                self.store.clone(),
+                Arc::new(pontoon_objects::NoWebhooks),
+            ),
+            world: world.clone(),
+            request: Arc::new(move || crate::admission::controller_request(&world)),
+        };
+        Box::pin(prepare_drain(&store, "a", None)).await.unwrap()
     }
 
     /// The state of the only record, after some seconds of the paused clock.

@@ -1,24 +1,21 @@
-//! Carries moves out on the leader. It keeps only what may be lost: the next leader begins a new
+//! Carries moves and returns out on the leader. It keeps only what may be lost: the next leader begins a new
 //! attempt.
 
-use super::steps;
 use super::steps::Verified;
-use super::{Move, Stage, choice};
+use super::{find, steps};
 use crate::limits::{
-    MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REPLACEMENT, MOVE_REPLACEMENT_POLL,
-    MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL, MOVE_UNREACHABLE, MOVES_AT_ONCE,
+    MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL,
+    MOVE_UNREACHABLE, MOVES_AT_ONCE,
 };
 use crate::nodes::{Counters, MoveError, Nodes, Transfer};
+use crate::operations::{Pass, is_cordoned, obstacle};
 use futures::future::try_join_all;
-use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Revision;
 use pontoon_api::volume::local;
 use pontoon_leader::internal::{Fenced, Next, Runner, StepError, Task, Written, async_trait};
-use pontoon_objects::internal::find_readable;
-use pontoon_objects::volumes::has_parameter;
+use pontoon_objects::internal::operation::{Member, Operation, Purpose, Stage, split};
 use pontoon_objects::{Draft, Origin, Request, Start, Stop, VerbError};
-use pontoon_state::records::Record as _;
-use pontoon_state::{Replica as _, Stored};
+use pontoon_state::Replica as _;
 use pontoon_wire::internal::node::v1::move_order::Order;
 use pontoon_wire::internal::node::v1::{MoveReport, ReceiveVolume};
 use pontoon_world::World;
@@ -29,6 +26,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
+
+/// The user of its writes.
+const CONTROLLER: &str = "volume-mover";
 
 /// Carries moves out in each term in which this server leads, until it is dropped.
 pub async fn run_moves(runner: Runner, world: World, nodes: Arc<dyn Nodes>) {
@@ -58,41 +58,83 @@ impl Task for Moves {
             .drivers
             .extract_if(.., |_, it| it.is_finished())
             .collect();
-        let view = self.store.view();
-        let mut driven: Vec<Move> = Move::all(&view)
-            .filter_map(|(name, moving)| self.drivers.contains_key(&name).then_some(moving))
-            .collect();
-        for (name, moving) in Move::all(&view) {
-            let is_due = match moving.stage {
-                Stage::Copying if has_slot(&driven, &moving) => true,
-                Stage::Stopped => true,
-                Stage::Copying => steps::obstacle(&view, &moving).is_some(),
-                Stage::Done | Stage::Failed => !steps::is_cordoned(&view, &moving.from),
-            };
-            if is_due && !self.drivers.contains_key(&name) {
-                let driver = Driver {
-                    store: self.store.clone(),
-                    world: self.world.clone(),
-                    nodes: self.nodes.clone(),
-                    name: name.clone(),
-                    choosing: self.choosing.clone(),
-                };
-                let task = tokio::spawn(Box::pin(driver.run()));
-                self.drivers.insert(name, AbortOnDropHandle::new(task));
-                driven.push(moving);
-            }
-        }
+        let groups = Operation::groups(&self.store.view());
+        self.start_drivers(&groups);
+        let has_stepped = self.take_steps(&groups).await;
         // The panic of one driver fails this step, and leaves the other drivers running.
         for (_, driver) in ended {
             driver.await?;
         }
-        Ok(Next::within(MOVE_POLL))
+        Ok(if has_stepped {
+            Next::NOW
+        } else {
+            Next::within(MOVE_POLL)
+        })
     }
 }
 
+impl Moves {
+    fn start_drivers(&mut self, groups: &[Vec<Member>]) {
+        let view = self.store.view();
+        let running = groups.iter().filter(|it| is_running_move(it));
+        let (driven, others): (Vec<_>, Vec<_>) =
+            running.partition(|it| self.drivers.contains_key(&it[0].1.group));
+        let mut driven = Vec::from_iter(driven.iter().map(|it| &it[0].1));
+        for group in others {
+            let first = &group[0].1;
+            if first.stage == Stage::Stopped
+                || has_slot(&driven, first)
+                || obstacle(&view, group).is_some()
+            {
+                let driver = Driver {
+                    store: self.store.clone(),
+                    world: self.world.clone(),
+                    nodes: self.nodes.clone(),
+                    name: first.group.clone(),
+                    choosing: self.choosing.clone(),
+                };
+                let task = tokio::spawn(Box::pin(driver.run()));
+                self.drivers
+                    .insert(first.group.clone(), AbortOnDropHandle::new(task));
+                driven.push(first);
+            }
+        }
+    }
+
+    /// Those of returns, and of moves that are over. One that fails is tried in the next round.
+    async fn take_steps(&self, groups: &[Vec<Member>]) -> bool {
+        let steps = {
+            let view = self.store.view();
+            let mut pass = Pass::of(&view, groups, self.world.now().as_second());
+            let own = groups
+                .iter()
+                .filter(|it| !it[0].1.is_restore() && !is_running_move(it));
+            let steps = own.filter_map(|it| Some((it, pass.next(it, None)?)));
+            Vec::from_iter(steps.filter(|(group, step)| !step.is_idle(group)))
+        };
+        let mut has_stepped = false;
+        for (group, step) in steps {
+            let request = Request::of_controller(CONTROLLER, Origin::Server, &self.world);
+            let written = self.store.write(request, Start::Newest, |draft| {
+                let is_present = Operation::groups(draft.view).contains(group);
+                is_present.then(|| step.draft(draft, group)).transpose()
+            });
+            match written.await {
+                Ok(written) => has_stepped |= written.result.is_some(),
+                Err(error) => tracing::warn!(claim = group[0].0, %error, "a step cannot be stored"),
+            }
+        }
+        has_stepped
+    }
+}
+
+fn is_running_move(group: &[Member]) -> bool {
+    group[0].1.purpose == Purpose::Move && !group[0].1.is_over()
+}
+
 /// A move that waits, such as for a PDB, holds up only the moves from its own node.
-pub(super) fn has_slot(driven: &[Move], next: &Move) -> bool {
-    let counts = |it: &&Move| it.problem.is_empty() || it.from == next.from;
+pub(super) fn has_slot(driven: &[&Operation], next: &Operation) -> bool {
+    let counts = |it: &&&Operation| it.waiting.is_empty() || it.former_node == next.former_node;
     driven.iter().filter(counts).count() < MOVES_AT_ONCE
 }
 
@@ -111,7 +153,7 @@ type Step<'a, T> = &'a (dyn Fn(&mut Draft<'_>, &str) -> Result<T, Stop> + Send +
 
 impl Driver {
     fn request(&self, origin: Origin) -> Request {
-        Request::of_controller("volume-mover", origin, &self.world)
+        Request::of_controller(CONTROLLER, origin, &self.world)
     }
 
     async fn write_as<T: Send>(
@@ -129,7 +171,7 @@ impl Driver {
     }
 
     /// Nothing depends on what this writes, and each caller comes again.
-    async fn tell(&self, change: impl Fn(&mut Move) + Send + Sync) {
+    async fn tell(&self, change: impl Fn(&mut Operation) + Send + Sync) {
         let step = |draft: &mut Draft<'_>, name: &str| steps::tell(draft, name, &change);
         if let Err(error) = self.write(&step).await {
             tracing::debug!(
@@ -140,30 +182,31 @@ impl Driver {
         }
     }
 
-    /// The move, and why it cannot go on.
-    fn look(&self) -> Option<(Move, Option<String>)> {
+    /// The move unless it is over, and why it cannot go on.
+    fn look(&self) -> Option<(Vec<Member>, Option<String>)> {
         let view = self.store.view();
-        let (moving, _) = Move::find(&view, &self.name)?;
-        let obstacle = steps::obstacle(&view, &moving);
-        Some((moving, obstacle))
+        let group = find(&view, &self.name).filter(|it| !it[0].1.is_over())?;
+        let obstacle = obstacle(&view, &group);
+        Some((group, obstacle))
     }
 
     /// A write that fails here is made again by the next driver.
     async fn run(self) {
-        if self.look().is_some_and(|(moving, _)| moving.is_over()) {
-            let _ = self.write(&steps::forget).await;
-            return;
-        }
         let (mut failures, mut reached) = (0, Instant::now());
         let why = loop {
-            let moving = match self.look() {
-                Some((moving, None)) if !moving.is_over() => moving,
-                Some((moving, Some(why))) if !moving.is_over() => break why,
-                _ => return,
+            let group = match self.look() {
+                Some((group, None)) => group,
+                Some((_, Some(why))) => break why,
+                None => return,
             };
-            let (to, turn) = self.destination(&moving).await;
-            let open = |_| self.nodes.connect(&moving.from, &to);
-            let why = match try_join_all((0..moving.parts.len()).map(open)).await {
+            let (to, turn) = self.destination(&group).await;
+            let open = |(_, it): &Member| {
+                let from = it.former_node.clone();
+                let (nodes, to) = (&self.nodes, &to);
+                async move { nodes.connect(&from, to).await }
+            };
+            let opening = Vec::from_iter(group.iter().map(open));
+            let why = match try_join_all(opening).await {
                 Ok(transfers) => match Box::pin(self.attempt(&to, turn, transfers)).await {
                     Ok(()) => return,
                     Err(why) => {
@@ -182,24 +225,22 @@ impl Driver {
                 break why;
             }
             if self.look().is_some_and(|(_, obstacle)| obstacle.is_none()) {
-                self.tell(|moving| moving.problem.clone_from(&why)).await;
+                self.tell(|moving| moving.waiting.clone_from(&why)).await;
                 sleep(MOVE_RETRY).await;
             }
         };
         let abandon = |draft: &mut Draft<'_>, name: &str| steps::abandon(draft, name, &why);
-        if let Ok(moving) = self.write(&abandon).await {
-            self.record(&moving, ("Warning", "MoveFailed"), &why).await;
+        if let Ok(group) = self.write(&abandon).await {
+            self.record(&group, ("Warning", "MoveFailed"), &why).await;
         }
     }
 
-    async fn destination(&self, moving: &Move) -> (String, Option<MutexGuard<'_, ()>>) {
-        if moving.stage == Stage::Stopped || steps::is_cordoned(&self.store.view(), &moving.to) {
-            let turn = self.choosing.lock().await;
-            if let Some(other) = choice::fallback(&self.store.view(), moving) {
-                return (other, Some(turn));
-            }
+    async fn destination(&self, group: &[Member]) -> (String, Option<MutexGuard<'_, ()>>) {
+        let turn = self.choosing.lock().await;
+        match steps::fallback(&self.store.view(), group) {
+            Some(other) => (other, Some(turn)),
+            None => (group[0].1.destination().to_owned(), None),
         }
-        (moving.to.clone(), None)
     }
 
     async fn attempt(
@@ -209,67 +250,49 @@ impl Driver {
         mut transfers: Vec<Box<dyn Transfer>>,
     ) -> Result<(), MoveError> {
         let step = |draft: &mut Draft<'_>, name: &str| steps::attempt(draft, name, to);
-        let moving = self.write(&step).await?;
+        let group = self.write(&step).await?;
         drop(turn);
-        let is_replaced = self.has_pod(&moving, |pod| pod.controller().is_some());
         let counters = Counters::default();
         let reports = tokio::select! {
-            reports = self.copy(&moving, &mut transfers, &counters) => reports?,
+            reports = self.copy(&group, &mut transfers, &counters) => reports?,
             why = self.supervise(&counters) => return Err(MoveError::Obstacle(why)),
         };
-        if is_replaced {
-            self.await_replacement(&moving).await;
-        }
-        let copies = moving.parts.iter().zip(&reports);
+        let copies = group.iter().zip(&reports);
         let copies: Vec<Verified> = copies
-            .map(|(part, report)| Verified {
-                name: part.copy.clone(),
+            .map(|((_, it), report)| Verified {
+                name: it.volume.clone(),
                 directory: report.directory.clone(),
             })
             .collect();
         let step = |draft: &mut Draft<'_>, name: &str| steps::hand_over(draft, name, &copies);
-        let moving = self.write(&step).await?;
-        self.record(&moving, ("Normal", "Moved"), "done").await;
+        let group = self.write(&step).await?;
+        self.record(&group, ("Normal", "Moved"), "done").await;
         if let Some(report) = reports.iter().find(|it| !it.not_enforced.is_empty()) {
             let why = format!("the size is not enforced there: {}", report.not_enforced);
-            self.record(&moving, ("Warning", "SizeNotEnforced"), &why)
+            self.record(&group, ("Warning", "SizeNotEnforced"), &why)
                 .await;
         }
         Ok(())
     }
 
-    fn has_pod(&self, moving: &Move, is_wanted: fn(Stored<'_, Pod>) -> bool) -> bool {
-        let view = self.store.view();
-        moving.users(&view).iter().any(|(pod, _)| is_wanted(*pod))
-    }
-
-    /// A StatefulSet creates a pod only when the old one is gone. In between, the hand-over could
-    /// not tell whether the destination still suits.
-    async fn await_replacement(&self, moving: &Move) {
-        let end = Instant::now() + MOVE_REPLACEMENT;
-        while !self.has_pod(moving, |pod| !pod.meta().deleting) && Instant::now() < end {
-            sleep(MOVE_REPLACEMENT_POLL).await;
-        }
-    }
-
     /// All passes. Gives the last report of the destination for each volume.
     async fn copy(
         &self,
-        moving: &Move,
+        group: &[Member],
         transfers: &mut [Box<dyn Transfer>],
         counters: &Counters,
     ) -> Result<Vec<MoveReport>, MoveError> {
-        for (transfer, part) in transfers.iter_mut().zip(&moving.parts) {
+        for (transfer, (_, it)) in transfers.iter_mut().zip(group) {
             let copy = ReceiveVolume {
-                name: part.copy.clone(),
-                bytes: part.capacity_bytes,
-                enforce_size: self.enforces_size(&part.copy),
+                name: it.volume.clone(),
+                bytes: it.source.capacity.unsigned_abs(),
+                enforce_size: it.enforces_size(),
                 used_bytes: 0,
             };
-            transfer.begin(&part.source, copy, counters).await?;
+            transfer.begin(&it.former_volume, copy, counters).await?;
         }
         let revision = loop {
-            for _ in (0..MOVE_PASSES).filter(|_| moving.stage == Stage::Copying) {
+            for _ in (0..MOVE_PASSES).filter(|_| group[0].1.stage == Stage::Open) {
                 pass(transfers, &Order::Pass(true), counters).await?;
                 if counters.sent_bytes.swap(0, Relaxed) < MOVE_REST_BYTES {
                     break;
@@ -282,11 +305,6 @@ impl Driver {
         pass(transfers, &Order::LastPass(revision.0), counters).await
     }
 
-    fn enforces_size(&self, volume: &str) -> bool {
-        let view = self.store.view();
-        find_readable(&view, "", volume).is_none_or(|it| has_parameter(&it, local::ENFORCE_SIZE))
-    }
-
     /// Stops the pods, and gives a revision at which they are stopped. If that is refused, it waits
     /// until it would not be, and gives nothing: the copy has aged meanwhile.
     async fn stop(&self) -> Option<Revision> {
@@ -297,7 +315,7 @@ impl Driver {
             request.dry_run = is_trial;
             match self.write_as(request, &steps::stop).await {
                 Ok(Written { revision, .. }) => return (!is_trial).then_some(revision),
-                Err(why) => self.tell(|moving| moving.problem = why.to_string()).await,
+                Err(why) => self.tell(|moving| moving.waiting = why.to_string()).await,
             }
             // A failure shows as the next refusal.
             let _ = self.write(&steps::prefetch).await;
@@ -312,13 +330,13 @@ impl Driver {
         let (mut read, mut since) = (0, Instant::now());
         loop {
             sleep(MOVE_POLL).await;
-            let moving = match self.look() {
-                Some((moving, None)) => moving,
+            let group = match self.look() {
+                Some((group, None)) => group,
                 Some((_, Some(why))) => return why,
                 None => return "the move is gone".to_owned(),
             };
-            if steps::is_cordoned(&self.store.view(), &moving.to)
-                && let Some(why) = steps::redirection(&self.store.view(), &moving)
+            if is_cordoned(&self.store.view(), group[0].1.destination())
+                && let Some(why) = steps::redirection(&self.store.view(), &group)
             {
                 return why;
             }
@@ -328,16 +346,16 @@ impl Driver {
             }
             let total = counters.total_bytes.load(Relaxed);
             let is_stalled = since.elapsed() > MOVE_STALL;
-            let change = |moving: &mut Move| {
-                (moving.done_bytes, moving.total_bytes) = (total.min(now / 2), total);
-                match &*moving.problem {
-                    "" if is_stalled => STALLED.clone_into(&mut moving.problem),
-                    STALLED if !is_stalled => moving.problem.clear(),
+            let change = |moving: &mut Operation| {
+                moving.progress = [total.min(now / 2), total];
+                match &*moving.waiting {
+                    "" if is_stalled => STALLED.clone_into(&mut moving.waiting),
+                    STALLED if !is_stalled => moving.waiting.clear(),
                     _ => {}
                 }
             };
             self.tell(change).await;
-            if moving.stage == Stage::Stopped {
+            if group[0].1.stage == Stage::Stopped {
                 // It is tried again in the next round, and by the hand-over.
                 let _ = self.write(&steps::stop).await;
             }
@@ -345,25 +363,24 @@ impl Driver {
     }
 
     /// Tells of the move at its claims.
-    async fn record(&self, moving: &Move, (kind, reason): (&str, &str), what: &str) {
-        let message = format!(
-            "move from node {} to node {}: {what}",
-            moving.from, moving.to
-        );
+    async fn record(&self, group: &[Member], (kind, reason): (&str, &str), what: &str) {
+        let (from, to) = (&group[0].1.former_node, group[0].1.destination());
+        let message = format!("move from node {from} to node {to}: {what}");
         tracing::info!(name = self.name, "{message}");
-        let events = moving.parts.iter().map(|part| {
+        let events = group.iter().map(|(path, it)| {
+            let (namespace, name) = split(path);
             let event = json!({
                 "apiVersion": "v1", "kind": "Event", "type": kind, "reason": reason,
                 "message": message, "source": {"component": local::DRIVER},
                 "involvedObject": {
                     "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-                    "namespace": moving.namespace, "name": part.claim, "uid": part.claim_uid,
+                    "namespace": namespace, "name": name, "uid": it.claim_uid,
                 },
             });
             event.to_string().into()
         });
         let events: Vec<_> = events.collect();
-        self.nodes.record(&moving.to, &events).await;
+        self.nodes.record(to, &events).await;
     }
 }
 

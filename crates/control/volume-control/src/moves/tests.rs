@@ -3,12 +3,14 @@
 use super::steps;
 use super::steps::Verified;
 use super::*;
+use crate::operations::begin_returns;
 use crate::tests::{bound, get, store_with};
 use futures::FutureExt as _;
 use pontoon_api::volume::{CLAIMS, VOLUMES};
 use pontoon_fixtures::{Edit as _, Store as _, object, owner, pvc_volume};
-use pontoon_objects::{Draft, Origin, Request, Stop, User};
-use pontoon_state::{Replica as _, Solo, Transaction};
+use pontoon_objects::{Origin, Request, User};
+use pontoon_state::records::Record as _;
+use pontoon_state::{Key, Solo, Transaction};
 use pontoon_world::World;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -41,6 +43,7 @@ impl Stage {
     /// A claim with the volume `NAME-volume` on node `a`.
     fn claim(&self, name: &str) {
         let [claim, volume] = bound(name, &format!("{name}-volume"));
+        let claim = claim.set("/spec/accessModes", ["ReadWriteOnce"]);
         self.0.put(claim.set("/status/phase", "Bound"));
         let volume = volume.set("/spec/accessModes", ["ReadWriteOnce"]);
         self.0.put(volume);
@@ -77,8 +80,8 @@ impl Stage {
             unused: true,
             ..StartMovesRequest::default()
         };
-        let moves = self.run(|draft| steps::begin(draft, &order))?;
-        let shown = moves.iter().map(|it| it.shown(Revision(0)));
+        let moves = self.run(|draft| steps::begin(draft, &order, Locked::Refuse))?;
+        let shown = moves.iter().map(|it| shown(&self.0.view(), it));
         Ok(shown
             .map(|it| format!("{}>{}", it.claims.join(","), it.to))
             .collect())
@@ -87,22 +90,22 @@ impl Stage {
     /// Begins an attempt of the move `x`, and gives what its node would verify.
     fn attempt(&self) -> Vec<Verified> {
         let view = self.0.view();
-        let (moving, _) = Move::find(&view, X).unwrap();
-        let to = choice::fallback(&view, &moving).unwrap_or(moving.to);
-        let moving = self.run(|draft| steps::attempt(draft, X, &to)).unwrap();
-        let verified = |part: Part| Verified {
-            name: part.copy,
+        let group = find(&view, X).unwrap();
+        let to = steps::fallback(&view, &group).unwrap_or(group[0].1.destination().into());
+        let group = self.run(|draft| steps::attempt(draft, X, &to)).unwrap();
+        let verified = |(_, it): Member| Verified {
+            name: it.volume,
             directory: "/data".into(),
         };
-        moving.parts.into_iter().map(verified).collect()
+        group.into_iter().map(verified).collect()
     }
 
     fn stop(&self) -> Result<(), String> {
         self.run(|draft| steps::stop(draft, X))
     }
 
-    fn hand_over(&self, copies: &[Verified]) -> Result<Move, String> {
-        self.run(|draft| steps::hand_over(draft, X, copies))
+    fn hand_over(&self, copies: &[Verified]) -> Result<(), String> {
+        self.run(|draft| steps::hand_over(draft, X, copies).map(drop))
     }
 
     fn cordon(&self, node: &str, is_cordoned: bool) {
@@ -172,11 +175,11 @@ fn a_selected_pod_without_a_node_takes_its_volume_along() {
         pods: vec!["x".into()],
         ..StartMovesRequest::default()
     };
-    let choose = || choice::choose(&stage.0.view(), &order, &[]);
-    assert_eq!(
-        Vec::from_iter(choose().unwrap().iter().map(Move::name)),
-        [X]
-    );
+    let choose = || {
+        let chosen = choice::choose(&stage.0.view(), (&order, Locked::Refuse), &[], 0);
+        chosen.map(|all| Vec::from_iter(all.iter().map(|it| it[0].1.group.clone())))
+    };
+    assert_eq!(choose().unwrap(), [X]);
     stage.pod("sharer", &["x"], json!({}));
     assert!(choose().unwrap_err().contains("pod sharer uses it"));
 }
@@ -267,7 +270,7 @@ fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
     stage.stop().unwrap();
     assert!(stage.hand_over(&first).is_err());
     let second = stage.attempt();
-    let hand_over = || stage.draft(|draft| steps::hand_over(draft, X, &second));
+    let hand_over = || stage.draft(|draft| steps::hand_over(draft, X, &second).map(drop));
     let (_, late) = hand_over().unwrap();
     stage.cordon("c", true);
     assert!(!stage.commits(late));
@@ -276,14 +279,15 @@ fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
         node: "c".into(),
         ..StartMovesRequest::default()
     };
-    let drain = || stage.run(|draft| steps::begin(draft, &order));
+    let drain =
+        || stage.run(|draft| steps::begin(draft, &order, Locked::Refuse).map(|it| it.len()));
     assert!(
         drain()
             .unwrap_err()
             .contains("moving from node a to node c")
     );
     stage.cordon("b", false);
-    assert_eq!(drain().unwrap(), []);
+    assert_eq!(drain().unwrap(), 0);
     assert!(hand_over().unwrap_err().contains("node c was cordoned"));
     assert_eq!(node_of(&stage.attempt()), "b");
 }
@@ -301,7 +305,12 @@ fn stopped_pods_that_no_longer_fit_their_destination_go_elsewhere_or_the_move_sa
         let close = |node| stage.set("nodes", node, field, value.clone());
         let hand_over = |copies: &[Verified]| {
             let drafted = stage.draft(|draft| steps::hand_over(draft, X, copies));
-            drafted.map(|(done, _)| (done.to, done.problem))
+            drafted.map(|(done, _)| {
+                (
+                    done[0].1.destination().to_owned(),
+                    done[0].1.waiting.clone(),
+                )
+            })
         };
         let first = stage.attempt();
         stage.stop().unwrap();
@@ -328,7 +337,7 @@ fn a_move_counts_the_pods_that_another_brings_at_each_of_its_stages() {
     stage.run(|draft| steps::attempt(draft, X, "b")).unwrap();
     let y_waits = || {
         let y = stage.run(|draft| steps::attempt(draft, Y, "c")).unwrap();
-        assert_eq!(choice::fallback(&stage.0.view(), &y), None);
+        assert_eq!(steps::fallback(&stage.0.view(), &y), None);
         // As after two drains that chose at the same moment.
         stage.run(|draft| steps::attempt(draft, Y, "b")).unwrap();
         let refused = stage.run(|draft| steps::stop(draft, Y)).unwrap_err();
@@ -344,15 +353,15 @@ fn a_move_counts_the_pods_that_another_brings_at_each_of_its_stages() {
 
 #[test]
 fn waiting_moves_do_not_hold_up_those_of_another_node() {
-    let (same, _) = Move::find(&Stage::moving().0.view(), X).unwrap();
-    let from = "c".into();
-    let other = Move {
-        from,
-        ..same.clone()
+    let from = |node: &str, waiting: &str| Operation {
+        former_node: node.into(),
+        waiting: waiting.into(),
+        ..Operation::default()
     };
-    let mut driven = vec![same.clone(); crate::limits::MOVES_AT_ONCE];
+    let (same, other, held) = (from("a", ""), from("c", ""), from("a", "a PDB refuses"));
+    let mut driven = vec![&same; crate::limits::MOVES_AT_ONCE];
     assert!(!driver::has_slot(&driven, &other));
-    driven[0].problem = "a PDB refuses".into();
+    driven[0] = &held;
     assert!(driver::has_slot(&driven, &other));
     assert!(!driver::has_slot(&driven, &same));
 }
@@ -369,7 +378,10 @@ fn a_hand_over_that_is_on_its_way_loses_against_an_abandonment() {
     assert_eq!(claim["spec"]["volumeName"], X);
     assert_eq!(claim["status"]["conditions"][0]["type"], "MoveError");
     assert_eq!(stage.0.view().count(VOLUMES, None), 2);
-    stage.run(|draft| steps::forget(draft, X)).unwrap();
+    let group = find(&stage.0.view(), X).unwrap();
+    stage
+        .run(|draft| Step::Forget.draft(draft, &group))
+        .unwrap();
     assert_eq!(stage.get(CLAIMS, "x")["status"], json!({"phase": "Bound"}));
 }
 
@@ -439,4 +451,179 @@ fn a_move_evicts_no_pod_until_its_destination_has_the_images_or_that_is_waived()
         stop_at(last).unwrap();
         assert!(stage.is_evicted("db"));
     }
+}
+
+#[test]
+fn a_move_that_the_released_version_began_goes_on_in_its_form() {
+    let stage = Stage::new();
+    stage.claim("x");
+    stage.pod("db", &["x"], heavy());
+    let part =
+        json!({"claim": "x", "claimUid": "x", "source": X, "capacityBytes": 1 << 30, "copy": ""});
+    let record = json!({"apiVersion": "pontoon/v1", "kind": "VolumeMove", "metadata": {"name": X}, "record": {
+        "namespace": "n", "from": "a", "to": "b", "parts": [part], "stage": "Copying",
+        "graceSeconds": null, "problem": "", "doneBytes": 0, "totalBytes": 0,
+    }});
+    stage
+        .0
+        .put_at(Key::new("volumemoves.pontoon", "", X), record);
+    assert!(Operation::holder(&stage.0.view(), "n/x").is_some());
+    let copies = stage.attempt();
+    stage.stop().unwrap();
+    assert_eq!(
+        stage.get("volumemoves.pontoon", X)["record"]["stage"],
+        "Stopped"
+    );
+    stage.hand_over(&copies).unwrap();
+    assert_eq!(stage.get(CLAIMS, "x")["spec"]["volumeName"], copies[0].name);
+    assert_eq!(Operation::all(&stage.0.view()).count(), 0);
+}
+
+#[test]
+fn a_pvc_has_one_operation_at_a_time() {
+    let stage = Stage::new();
+    stage.claim("x");
+    let order = StartMovesRequest {
+        node: "a".into(),
+        unused: true,
+        ..StartMovesRequest::default()
+    };
+    let (_, late) = stage.draft(|draft| begin_moves(draft, &order)).unwrap();
+    let restore = Operation {
+        purpose: Purpose::Replace,
+        ..Operation::default()
+    };
+    stage.0.put_record("n/x", &restore);
+    assert!(!stage.commits(late));
+    assert!(stage.begin(&[]).unwrap_err().contains("is being restored"));
+    let returns = [(operation::claim_key("n/x"), X.to_owned())];
+    let refused = stage.run(|draft| begin_returns(draft, &returns));
+    assert!(refused.unwrap_err().contains("is being restored"));
+}
+
+#[test]
+fn a_pvc_returns_to_a_former_volume_only_where_its_pods_can_run() {
+    let stage = Stage::moving();
+    stage.set(
+        VOLUMES,
+        X,
+        "/metadata/annotations",
+        json!({"pontoon/bytes": "1"}),
+    );
+    let copies = stage.attempt();
+    stage.stop().unwrap();
+    stage.hand_over(&copies).unwrap();
+    stage.pod("db", &["x"], heavy());
+    stage.set("pods", "db", "/spec/nodeName", "b");
+    let returns = [(operation::claim_key("n/x"), X.to_owned())];
+    let begin = || stage.run(|draft| begin_returns(draft, &returns));
+    assert!(
+        begin()
+            .unwrap_err()
+            .contains("no controller would make it again")
+    );
+    stage.set(
+        "pods",
+        "db",
+        "/metadata/ownerReferences",
+        owner("StatefulSet", "s"),
+    );
+    assert!(begin().unwrap_err().contains("could not run on node a"));
+    stage.set(
+        "pods",
+        "db",
+        "/metadata/deletionTimestamp",
+        "2026-01-01T00:00:00Z",
+    );
+    let warnings = stage
+        .draft(|draft| begin_returns(draft, &returns))
+        .unwrap()
+        .0;
+    assert!(warnings[0].contains("stay Pending"), "{warnings:?}");
+    stage.cordon("a", false);
+    assert_eq!(begin().unwrap(), [""; 0]);
+    let claim = stage.get(CLAIMS, "x");
+    assert_eq!(claim["spec"]["volumeName"], X);
+    assert_eq!(claim["status"]["conditions"][0]["reason"], "Stopped");
+    assert!(
+        stage.get(VOLUMES, X)["status"]["reason"].is_null(),
+        "it no longer expires"
+    );
+    assert!(stage.get(VOLUMES, &copies[0].name).is_object());
+}
+
+#[test]
+fn the_other_pvcs_of_a_pod_return_with_it_unless_their_volume_is_named() {
+    let stage = Stage::moving();
+    stage.pod("db", &["x", "y"], json!({}));
+    stage
+        .0
+        .put(object("v1", "Namespace", "n").set("/metadata/uid", "team"));
+    for (name, claim, minute) in [
+        ("x1", "x", 1),
+        ("y1", "y", 1),
+        ("y2", "y", 2),
+        ("z1", "z", 1),
+        ("x3", "x", 3),
+    ] {
+        stage.0.put(json!({
+            "apiVersion": "v1", "kind": "PersistentVolume",
+            "metadata": {"name": name, "labels": {"pontoon/node": "a"}, "annotations": {"pontoon/namespace-uid": "team"}},
+            "spec": {"claimRef": {"namespace": "n", "name": claim}},
+            "status": {"phase": "Released", "lastPhaseTransitionTime": format!("2026-01-01T00:0{minute}:00Z")},
+        }));
+    }
+    let completed = |named: &[&str]| {
+        let named = Vec::from_iter(named.iter().map(ToString::to_string));
+        stage
+            .run(|draft| crate::operations::with_companions(draft.view, &named))
+            .unwrap()
+    };
+    assert_eq!(completed(&["x1"]), ["x1", "y1"]);
+    assert_eq!(completed(&["x1", "y2"]), ["x1", "y2"]);
+    assert_eq!(completed(&["x3"]), ["x3"]);
+
+    stage
+        .0
+        .put(object("v1", "Namespace", "n").set("/metadata/uid", "another team"));
+    let refusal = stage.run(|draft| crate::operations::with_companions(draft.view, &["x1".into()]));
+    assert!(refusal.unwrap_err().contains("earlier namespace n"));
+}
+
+#[test]
+fn the_volume_of_a_workload_without_pods_goes_where_they_could_run() {
+    for (node, moves) in [("b", true), ("c", true), ("a", false)] {
+        let stage = Stage::new();
+        stage.claim("data-db-0");
+        stage.0.put(object("apps/v1", "StatefulSet", "n/db").with(json!({"spec": {
+            "replicas": 0, "selector": {}, "volumeClaimTemplates": [{"metadata": {"name": "data"}}],
+            "template": {"spec": {"containers": [], "nodeSelector": {"name": node}}},
+        }})));
+        let expected = moves.then(|| vec![format!("data-db-0>{node}")]);
+        assert_eq!(stage.begin(&[]).ok(), expected);
+    }
+}
+
+#[test]
+fn a_node_gets_kept_data_only_for_a_full_disk() {
+    let stage = Stage::moving();
+    let copies = stage.attempt();
+    stage.stop().unwrap();
+    stage.hand_over(&copies).unwrap();
+    let gives_up = |node, volume: &str, why| {
+        let key = crate::operations::volume_key(volume);
+        stage
+            .run(|draft| crate::orders::give_up(draft, node, &key, why))
+            .unwrap()
+            .is_some()
+    };
+    assert!(
+        !gives_up("b", &copies[0].name, "the disk is full"),
+        "a PVC has it"
+    );
+    assert!(
+        !gives_up("a", X, "a volume must reserve 1Gi"),
+        "an agent of 0.3.0"
+    );
+    assert!(gives_up("a", X, "the disk is full"));
 }

@@ -8,6 +8,8 @@ use super::{finalizers, placement, publish, switchover};
 use crate::limits::{REPLICA_POLL, REPLICA_RETRY, RETIRED_REPLICAS};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use pontoon_api::volume::{self, annotation, local};
+use pontoon_objects::internal::Retention;
+use pontoon_objects::internal::operation::Operation;
 use pontoon_objects::internal::replication::{self, ReplicatedVolume, Unsupported};
 use pontoon_objects::internal::trial::is_trial;
 use pontoon_objects::write::Current;
@@ -135,7 +137,7 @@ pub(super) fn plan(
         now: draft.request.now.as_second(),
     };
     step.record.is_deleting =
-        local::is_doomed(&volume) && step.workload.claim.is_none() && step.may_delete();
+        Retention::of(view, &volume) == Retention::Discarded && step.may_delete();
     if step.record.is_deleting {
         step.retire_secondaries();
     } else {
@@ -250,7 +252,11 @@ impl Step<'_> {
                 return;
             }
         }
+        let claim = self.workload.claim.as_ref();
+        let is_locked =
+            || claim.is_some_and(|it| Operation::holder(self.workload.view, &it.path()).is_some());
         self.record.switchover = match annotation(&volume.metadata, SWITCH_TO) {
+            None if self.record.switchover.is_none() && is_locked() => None,
             None => switchover::automatic(&self.workload, &self.record, capacity, self.now),
             Some(to) if to == self.record.config().primary => {
                 self.answer(SWITCH_TO, to, None);

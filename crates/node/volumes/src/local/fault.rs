@@ -18,6 +18,10 @@ pub(crate) enum Fault {
     Unreserved(ErrorKind, String),
     #[error("{0}. Next: fix that and replace its pods, or change or remove the size")]
     Unsized(String),
+    #[error(
+        "its node's disk does not have the volume. Next: mount the disk that had it, or restore the PVC from a backup"
+    )]
+    Missing,
 }
 
 fn next_step(cause: ErrorKind) -> &'static str {

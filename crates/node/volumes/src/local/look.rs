@@ -11,7 +11,7 @@ use super::{Home, LocalVolumes};
 use crate::claims::links;
 use crate::files::entries;
 use crate::limits::VOLUME_RESERVE_STEP_BYTES;
-use pontoon_csi::local::{DAMAGED, Entry, UNRESERVED, UNSIZED};
+use pontoon_csi::local::{DAMAGED, Entry, MISSING, UNRESERVED, UNSIZED};
 use rustix::fs::FlockOperation::NonBlockingLockExclusive;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -76,6 +76,11 @@ impl LocalVolumes {
                 short.extend(is_wanted.then(|| name.to_owned()));
             } else if let Some(why) = home.size_error().filter(|_| !Subvolume(&home).exists()) {
                 seen.fault(name, UNSIZED, Fault::Unsized(why));
+            }
+        }
+        for (name, _) in listed.iter().filter(|(_, entry)| entry.is_made) {
+            if !self.has(name) && !self.is_assigned(name) {
+                seen.fault(name, MISSING, Fault::Missing);
             }
         }
         self.reserve_all(&short, &mut seen);

@@ -1,14 +1,8 @@
 //! The pods that must let go of their volumes for a conversion or a switchover.
 
+use super::eviction::{self, lost_files};
 use super::{RequestArgs, bound::BoundVolume};
-use crate::{
-    console::Console,
-    error::CliError,
-    verbs::{
-        drain::{Eviction, lost_files},
-        written,
-    },
-};
+use crate::{console::Console, error::CliError, verbs::written};
 use pontoon_api::volume::local;
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
@@ -82,9 +76,5 @@ pub(super) async fn evict(
 ) -> Result<(), CliError> {
     let mut pods = users(session, volumes).await?;
     pods.retain(|it| fields::controller(&it.value).is_some());
-    let eviction = Eviction {
-        grace_period: -1,
-        aftermath: "the same command goes on from here",
-    };
-    Box::pin(eviction.evict(session, console, &pods, end)).await
+    Box::pin(eviction::evict(session, console, &pods, end)).await
 }

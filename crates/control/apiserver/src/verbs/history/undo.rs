@@ -17,6 +17,7 @@ use pontoon_objects::{Catalogue, Request};
 use pontoon_state::journal::{Action, Item, Journal};
 use pontoon_state::{Key, Refusal, Stored, Transaction, View};
 use pontoon_types::internal::ACKNOWLEDGED;
+use pontoon_volume_control::internal::operations::begin_returns;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -38,7 +39,8 @@ struct Plan {
 
 impl Verbs {
     /// Plans the inverse of a change. Writes it unless it is a dry run, has a conflict, or must wait.
-    pub(crate) async fn undo(
+    #[doc(hidden)]
+    pub async fn undo(
         self: &Arc<Self>,
         caller: &Caller,
         asked: &wire::UndoRequest,
@@ -118,9 +120,18 @@ impl Verbs {
             let mut request = self.undo_request(caller, undo, tag, asked.dry_run || is_refused);
             request.brought = reversal.brought();
             let writer = self.writer();
+            let due = steps.iter().filter(|it| it.is_due());
+            let returns =
+                Vec::from_iter(due.filter_map(|it| Some((it.key.clone(), it.returns_to.clone()?))));
             let drafted = writer.draft(&mut request, view, steps, |draft, step| {
-                self.costly
-                    .run(self.world.clock(), || reversal.draft(draft, step))
+                self.costly.run(self.world.clock(), || {
+                    let mut outcome = reversal.draft(draft, step)?;
+                    // The PVCs of one pod return together.
+                    if returns.last().is_some_and(|(last, _)| *last == step.key) {
+                        outcome.warnings.extend(begin_returns(draft, &returns)?);
+                    }
+                    Ok(outcome)
+                })
             });
             Box::pin(drafted).await?
         } else {
@@ -255,6 +266,22 @@ fn is_acknowledgement(journal: &Journal, item: &Item) -> bool {
     matches!(fields.as_slice(), [only] if only.path == ["metadata", "annotations", ACKNOWLEDGED])
 }
 
+/// A warning if some PVCs get former data back, and a conflict keeps another as it is.
+fn split_claims(steps: &[wire::UndoStep]) -> Option<String> {
+    let returning = steps.iter().find(|it| !it.volume.is_empty())?;
+    let returning = returning.object.as_ref()?;
+    let kept = steps
+        .iter()
+        .filter(|it| it.volume.is_empty() && !it.conflict.is_empty());
+    let kept = kept
+        .filter_map(|it| it.object.as_ref())
+        .find(|it| (&it.r#type, &it.namespace) == (&returning.r#type, &returning.namespace))?;
+    Some(format!(
+        "PVC {} gets its former data back and PVC {} does not, so the files of a pod with both may not match",
+        returning.name, kept.name
+    ))
+}
+
 /// The plan as the caller reads it. Its digest covers all that the caller is told in words.
 fn answer<'s>(
     view: &View,
@@ -288,6 +315,11 @@ fn answer<'s>(
                 .or_else(|| step.conflict.clone())
                 .unwrap_or_default(),
             notes: [step.notes.clone(), outcome.notes].concat(),
+            volume: step
+                .returns_to
+                .clone()
+                .filter(|_| step.deed == Deed::Change)
+                .unwrap_or_default(),
             ..Default::default()
         };
         digest.update(prost::Message::encode_length_delimited_to_vec(&told));
@@ -306,6 +338,7 @@ fn answer<'s>(
         answer.more |= deed == Sent::Replace || (deed != Sent::Keep && step.is_deferred);
         answer.steps.push(told);
     }
+    answer.warnings.extend(split_claims(&answer.steps));
     answer
         .warnings
         .extend(warnings.into_iter().take(HISTORY_OBJECTS_LISTED));

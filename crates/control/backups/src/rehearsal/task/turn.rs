@@ -102,6 +102,7 @@ impl Turn<'_> {
             replica: self.store,
             writer: &context.writer,
             server: &*context.server,
+            repositories: &*context.repositories,
             setting: &setting,
             request: &request,
         };

@@ -3,7 +3,7 @@
 use super::{KIND, keep_own, pairs, source};
 use crate::claims;
 use crate::host_paths::{name_of, recorded};
-use crate::records::{self, Restore, Series, Source, Stage};
+use crate::records::{self, Series, Source, Stage};
 use crate::restore::lost_node::is_lost;
 use crate::restore::plan::Plan;
 use pontoon_state::View;
@@ -108,7 +108,7 @@ pub(crate) fn of_lost_node(view: &View, name: &str) -> Option<wire::BackupProble
 pub(crate) fn for_node(view: &View, namespace: &str, node: &str) -> Vec<HostPathCopy> {
     let mut all = Vec::new();
     for (name, place, series) in recorded(view, Some(namespace)) {
-        let is_restoring = records::get::<Restore>(view, &name)
+        let is_restoring = records::restore(view, &name)
             .is_some_and(|it| it.stage != Stage::GivenUp && it.node.as_deref() == Some(node));
         let may_have_moved =
             is_lost(view, &place.node) && !place.workload.starts_with("daemonset/");

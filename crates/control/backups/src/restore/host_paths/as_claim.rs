@@ -5,14 +5,14 @@ use crate::claims;
 use crate::error::{readable, stored};
 use crate::host_paths::index::template;
 use crate::host_paths::{name_of, recorded};
-use crate::records::{HostPath, Purpose, Restore, Source};
+use crate::records::{HostPath, Purpose, Source};
 use crate::restore::plan::{Action, Item, Plan};
-use crate::restore::step::new_volume_name;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use pontoon_api::volume::host_paths::{self, Coverage, overlap};
 use pontoon_objects::Request;
 use pontoon_objects::internal::scratch::is_scratch;
 use pontoon_state::{Key, View};
+use pontoon_volume_control::internal::operations::new_volume_name;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ pub(super) fn item(
 ) -> Item {
     let size = format!("{}Mi", source.copy.bytes.div_ceil(1 << 20).max(1));
     let uid = request.entropy().uuid().to_string();
-    let mut restore = Restore::new(
+    let mut restore = crate::restore::new_restore(
         Purpose::Create,
         source,
         &place.node,

@@ -5,8 +5,8 @@ use super::source;
 use crate::claims;
 use crate::host_paths::name_of;
 use crate::records::{self, HostPath, Series};
+use crate::restore::Users;
 use crate::restore::plan::Plan;
-use crate::restore::{Users, users};
 use pontoon_api::volume::host_paths;
 use pontoon_state::View;
 
@@ -51,15 +51,6 @@ impl Pair {
             || pods
                 .flatten()
                 .any(|(_, pod)| host_paths::of(pod).all(|it| it.path != self.place.path))
-    }
-}
-
-/// For the restore of a cluster: drops the copies of a PVC that are newer than its host path's.
-pub(crate) fn drop_unmatched(view: &View, path: &str, own: &mut Series) {
-    if let Some(pair) = Pair::of(view, own)
-        && !pair.is_outlived(&users(view, claims::split(path).0))
-    {
-        own.entries.retain(|it| it.backup <= pair.backup);
     }
 }
 

@@ -5,6 +5,7 @@ use crate::records::{self, Fill, Job, JobResult, Restore, Stage};
 use crate::restore::{Member, Step};
 use pontoon_objects::Draft;
 use pontoon_state::View;
+use pontoon_volume_control::internal::operations::Step as Shared;
 use std::collections::HashMap;
 use std::path::Path;
 
@@ -12,14 +13,14 @@ use std::path::Path;
 pub(in crate::restore) fn next(
     view: &View,
     (name, own): &Member,
-    all: &[Member],
+    all: &[Vec<Member>],
     jobs: &HashMap<&str, Option<JobResult>>,
 ) -> Step {
     if let Stage::Filling(id) = &own.stage {
         return match jobs.get(id.as_str()) {
             None => Step::Reopen(0),
-            Some(None) => Step::Wait(String::new()),
-            Some(Some(it)) if it.error.is_empty() => Step::Forget,
+            Some(None) => Step::wait(""),
+            Some(Some(it)) if it.error.is_empty() => Step::Shared(Shared::Forget),
             Some(Some(it)) => Step::Fail {
                 member: 0,
                 error: it.error.clone(),
@@ -29,20 +30,21 @@ pub(in crate::restore) fn next(
     }
     let node = own.node.as_deref().unwrap_or_default();
     if view.get(&claims::node_key(node)).is_none() {
-        return Step::GiveUp(format!("node {node} was deleted"));
+        return Step::give_up(format!("node {node} was deleted"));
     }
     let is_nested = own.host_path.as_ref().is_some_and(|it| it.is_nested);
     for (id, other) in all
         .iter()
+        .flatten()
         .filter(|(_, it)| it.host_path.is_some() && it.node == own.node)
     {
         match other.stage {
             Stage::GivenUp if is_nested && path(own).starts_with(path(other)) => {
-                return Step::GiveUp("the directory that contains it is not restored".into());
+                return Step::give_up("the directory that contains it is not restored");
             }
             Stage::GivenUp => {}
             Stage::Open if (path(other), id) >= (path(own), name) => {}
-            _ => return Step::Wait(String::new()),
+            _ => return Step::wait(""),
         }
     }
     Step::Start(0)

@@ -6,17 +6,16 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::local;
-use pontoon_csi::local::{DAMAGED, Faults, Note, UNRESERVED, UNSIZED};
+use pontoon_csi::local::{DAMAGED, Faults, MISSING, Note, UNRESERVED, UNSIZED};
 use pontoon_objects::VerbError;
 use pontoon_objects::internal::{core_target, key_target};
 use pontoon_objects::internal::{members, readable};
-use pontoon_objects::volumes::{SPACE, kept_since, owner};
+use pontoon_objects::volumes::{SPACE, owner};
 use pontoon_state::{Key, View};
 use pontoon_types::internal::conditions::{self, Conditions as _};
-use pontoon_volume_control::internal::orders::is_on;
+use pontoon_volume_control::internal::orders::{self, is_on};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tonic::Status;
@@ -99,20 +98,8 @@ impl Reporter {
 
     /// Deletes a volume of this node that is only kept. Tells whether its deletion is ordered.
     async fn give_up(&self, node: &str, name: &str, why: &str) -> Result<bool, VerbError> {
-        // An agent of 0.3.0 asks also for the sake of another volume.
-        if why.starts_with("a volume must reserve") {
-            return Ok(false);
-        }
-        let target = core_target(PersistentVolume::RESOURCE, "", name);
-        let written = self.write(|draft| {
-            let volume = own_volume(draft.view, node, &target.key());
-            let volume = volume.filter(|volume| kept_since(draft.view, volume).is_some());
-            if volume.is_some() {
-                let current = draft.current(&target)?;
-                draft.delete(&target, &current, Options::default(), None)?;
-            }
-            Ok(volume)
-        });
+        let key = Key::of::<PersistentVolume>("", name);
+        let written = self.write(|draft| orders::give_up(draft, node, &key, why));
         let Some(volume) = written.await?.result else {
             return Ok(false);
         };
@@ -166,7 +153,7 @@ fn own_volume(view: &View, node: &str, key: &Key) -> Option<PersistentVolume> {
 /// Gives a claim the conditions that its node has reported. Tells whether that is a change.
 fn set_faults(claim: &mut Value, faults: &BTreeMap<String, String>, now: Timestamp) -> bool {
     let mut all = claim.conditions().to_vec();
-    for kind in [DAMAGED, UNRESERVED, UNSIZED] {
+    for kind in [DAMAGED, MISSING, UNRESERVED, UNSIZED] {
         match faults.get(kind) {
             Some(message) => conditions::set_message(&mut all, kind, message, now),
             None => conditions::remove(&mut all, kind),
