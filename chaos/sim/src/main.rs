@@ -16,6 +16,7 @@ mod history;
 mod invariants;
 mod machine;
 mod member;
+mod mistakes;
 mod nemesis;
 mod net;
 mod operators;
@@ -83,6 +84,9 @@ fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
     if arguments.bugs {
         for bug in pontoon_state::seeded::Bug::ALL {
+            println!("{}", bug.name());
+        }
+        for bug in pontoon_state::seeded::VolumeBug::ALL {
             println!("{}", bug.name());
         }
         return Ok(ExitCode::SUCCESS);

@@ -268,11 +268,13 @@ async fn live(
     });
     let registrar = Arc::new(places::registrar(&replica, world.clone()));
     tokio::spawn(places::register(registrar.clone(), replica.node()));
-    state.lock().storage = site.map(|site| storage::serve(replica.clone(), world.clone(), site));
+    state.lock().storage = site
+        .clone()
+        .map(|site| storage::serve(replica.clone(), world.clone(), site));
     // Never told: the control loop ends with the life.
     let (_stop, stopped) = watch::channel(false);
     if control {
-        let heard = Arc::new(AllAlive(world.clone()));
+        let heard = Arc::new(Heard(world.clone(), site));
         let reconciler = Reconciler::new(replica.clone(), catalog::all(), heard, world);
         tokio::spawn(reconciler.run(stopped));
     }
@@ -300,15 +302,29 @@ impl Planner for Blind {
     }
 }
 
-/// Every node has just been heard of: nodes are not simulated.
-struct AllAlive(World);
+/// Every node has just been heard of, unless its power is off. That is noticed at once.
+struct Heard(World, Option<SharedSite>);
 
-impl Liveness for AllAlive {
-    fn last_heard(&self, _: &str) -> Option<jiff::Timestamp> {
-        Some(self.0.now())
+impl Liveness for Heard {
+    fn last_heard(&self, node: &str) -> Option<jiff::Timestamp> {
+        let is_off = self
+            .1
+            .as_ref()
+            .is_some_and(|it| it.lock().off.contains(node));
+        Some(if is_off {
+            self.leading_since()
+        } else {
+            self.0.now()
+        })
     }
 
     fn leading_since(&self) -> jiff::Timestamp {
+        let is_any_off = self.1.as_ref().is_some_and(|it| !it.lock().off.is_empty());
+        self.0.now() - jiff::SignedDuration::from_mins(if is_any_off { 2 } else { 0 })
+    }
+
+    /// Kept data never expires in a run.
+    fn clock_steady_since(&self) -> jiff::Timestamp {
         self.0.now()
     }
 }

@@ -16,6 +16,8 @@ pub enum Sort {
     Bare,
     /// Next to nothing is kept of the log, and somebody always lags.
     Lean,
+    /// Restores, drains, undos and deletions at the same time, with changes of leader.
+    Mistakes,
     /// Each member sends 1 to 10 Mbit/s, also after the repair, and some entries have megabytes.
     Narrow,
     /// The leader is cut off again and again, while many read and write.
@@ -81,6 +83,8 @@ pub struct Plan {
     pub control: bool,
     /// Whether backups, pruning and moves run.
     pub storage: bool,
+    /// Whether people make mistakes with databases.
+    pub mistakes: bool,
     /// A mistake of the simulated target or nodes.
     pub flaw: Option<Flaw>,
 }
@@ -138,6 +142,7 @@ impl Plan {
             callers: *chance.pick(&[0, 2, 3, 4]).unwrap_or(&0),
             control: false,
             storage: false,
+            mistakes: false,
             flaw: None,
         }
         .controlled(&chance)
@@ -150,6 +155,7 @@ impl Plan {
         match sort {
             Sort::Bare => plan.bare(),
             Sort::Lean => plan.lean(&chance),
+            Sort::Mistakes => plan.for_mistakes(&chance),
             Sort::Narrow => plan.narrow(&chance),
             Sort::Parted => plan.bare().parted(&chance),
             Sort::Plain => plan,
@@ -241,6 +247,37 @@ impl Plan {
             clients: 1,
             callers: 0,
             rest_millis: 500,
+            ..self
+        }
+    }
+
+    /// Long turns pay for the time that operations take.
+    fn for_mistakes(self, chance: &Chance) -> Self {
+        let (turn, heartbeat) = (Duration::from_millis(10), Duration::from_millis(200));
+        Self {
+            founders: 3,
+            spares: 0,
+            turn,
+            delay: Delay {
+                least: turn,
+                most: turn * 2,
+                ..self.delay
+            },
+            tuning: Tuning {
+                heartbeat,
+                election_min: heartbeat * 3,
+                election_max: heartbeat * 6,
+                ..Tuning::standard()
+            },
+            faults: vec![Kind::IsolateLeader, Kind::Transfer, Kind::Kill],
+            between_millis: (2_000, 4_000 + chance.below(10_000)),
+            lasting_millis: 3_000,
+            unsafe_time: Duration::from_secs(30),
+            clients: 1,
+            callers: 0,
+            rest_millis: 2_000,
+            control: true,
+            mistakes: true,
             ..self
         }
     }

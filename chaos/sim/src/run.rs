@@ -7,6 +7,7 @@ use crate::history::{Answer, Ask, History};
 use crate::invariants::{self, Invariant, Sight};
 use crate::machine;
 use crate::member::{Member, Setting, addresses};
+use crate::mistakes::{self, Mistakes};
 use crate::nemesis::{Nemesis, leads};
 use crate::net::Net;
 use crate::operators::{self, Operators};
@@ -76,6 +77,7 @@ struct Run {
     story: Story,
     operators: Operators,
     storage: Option<Storage>,
+    mistakes: Option<Mistakes>,
     chronicle: Chronicle,
     invariants: Vec<Box<dyn Invariant>>,
     trace: Trace,
@@ -114,9 +116,9 @@ pub fn run(seed: u64, plan: Plan, told: bool) -> std::io::Result<Report> {
         resumed_inside: run.resumed_inside(),
         pods: run.pods(),
         work: run
-            .storage
-            .as_ref()
-            .map(|it| it.site.lock().work.clone())
+            .setting
+            .site
+            .map(|it| it.lock().work.clone())
             .unwrap_or_default(),
         faults: run.nemesis.happened.clone(),
         violations: run.violations,
@@ -132,6 +134,7 @@ impl Run {
             (1..=all).for_each(|id| net.narrow(id, narrow.bytes_per_second));
         }
         let storage = plan.storage.then(|| Storage::new(seed, plan.flaw, trace));
+        let mistakes = plan.mistakes.then(|| Mistakes::new(seed, trace));
         Self {
             seed,
             now: Duration::ZERO,
@@ -142,9 +145,11 @@ impl Run {
                 founders: addresses(1..=plan.founders),
                 net,
                 control: plan.control,
-                site: storage.as_ref().map(|it| it.site.clone()),
+                site: (storage.as_ref().map(|it| it.site.clone()))
+                    .or(mistakes.as_ref().map(Mistakes::site)),
             },
             storage,
+            mistakes,
             nemesis: Nemesis::new(&plan, seed, trace.clone()),
             workload: Workload::new(
                 plan.clients,
@@ -234,6 +239,7 @@ impl Run {
         self.nemesis
             .heal(self.now, &mut self.members, &self.setting)?;
         self.storage.iter_mut().for_each(Storage::heal);
+        self.mistakes.iter_mut().for_each(Mistakes::heal);
         self.live()?;
         let healing = self.now - healed;
         self.commit_large()?;
@@ -327,14 +333,23 @@ impl Run {
         Ok(())
     }
 
-    /// Waits until backups, prunes and moves have ended.
+    /// The work that has not ended, and how long it may take.
+    fn unfinished(&self) -> (Vec<String>, Duration) {
+        let of_storage = self.storage.iter().flat_map(Storage::unfinished);
+        match &self.mistakes {
+            Some(it) => (it.unfinished(), mistakes::PATIENCE),
+            None => (of_storage.map(str::to_owned).collect(), LIVENESS),
+        }
+    }
+
+    /// Waits until backups, prunes, moves and restores have ended.
     fn finish_work(&mut self, healed: Duration) -> std::io::Result<()> {
-        while let Some(left) = self.storage.as_ref().map(Storage::unfinished)
+        while let (left, patience) = self.unfinished()
             && !left.is_empty()
             && self.violations.is_empty()
         {
-            if self.now - healed > LIVENESS {
-                let late = format!("work ends: {LIVENESS:?} after healing there is still {left:?}");
+            if self.now - healed > patience {
+                let late = format!("work ends: {patience:?} after healing there is still {left:?}");
                 self.violations.push(late);
             }
             self.nemesis
@@ -397,6 +412,9 @@ impl Run {
             storage.turn(self.now, &self.chronicle, &self.members);
         }
         let mut broken = self.history.take_broken();
+        if let Some(mistakes) = &mut self.mistakes {
+            broken.extend(mistakes.turn(self.now, &self.chronicle, &self.members));
+        }
         for member in self.members.values() {
             let found = member.disk.take_broken().into_iter();
             broken.extend(found.map(|what| format!("disk of member {}: {what}", member.id)));

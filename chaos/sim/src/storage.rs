@@ -13,7 +13,10 @@ mod server;
 mod target;
 mod transfer;
 
+pub use calls::Call;
 pub use facts::{Facts, entries, good_copy, text};
+pub use nodes::Volume;
+pub use objects::target_record;
 pub use server::{Server, serve};
 
 use crate::chance::Chance;
@@ -23,7 +26,7 @@ use crate::trace::Trace;
 use calls::Calls;
 use clap::ValueEnum;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,11 +61,17 @@ pub struct Keep {
 #[derive(Debug)]
 pub struct Site {
     repositories: BTreeMap<String, target::Contents>,
-    pub volumes: BTreeMap<String, nodes::Volume>,
+    pub volumes: BTreeMap<String, Volume>,
     /// How many writes its pods have made, by PVC.
     pub written: BTreeMap<String, u64>,
     /// When each crash-consistent snapshot was captured.
     pub instants: BTreeMap<String, Duration>,
+    /// The rows of each snapshot, in a run with mistakes.
+    pub copies: BTreeMap<String, BTreeSet<u64>>,
+    /// The nodes without power.
+    pub off: BTreeSet<String>,
+    /// Whether a backup has all objects, so that it can be restored.
+    has_objects: bool,
     /// How often each kind of work was done or interrupted.
     pub work: BTreeMap<String, u64>,
     /// Whether it or the facts may have changed since the invariants looked.
@@ -98,7 +107,53 @@ pub struct Storage {
 }
 
 impl Site {
-    fn count(&mut self, what: &str) {
+    fn new(chance: Chance, flaw: Option<Flaw>, trace: &Trace) -> Self {
+        Self {
+            repositories: target::first_repositories(),
+            volumes: nodes::first_volumes(),
+            written: BTreeMap::new(),
+            instants: BTreeMap::new(),
+            copies: BTreeMap::new(),
+            off: BTreeSet::new(),
+            has_objects: false,
+            work: BTreeMap::new(),
+            is_changed: false,
+            term: 0,
+            failing_percent: *chance.pick(&[0, 0, 3]).unwrap_or(&0),
+            slow_percent: *chance.pick(&[0, 1, 3]).unwrap_or(&0),
+            flaw,
+            chance,
+            trace: trace.clone(),
+        }
+    }
+
+    /// Its disks are empty.
+    pub fn for_mistakes(chance: Chance, trace: &Trace) -> Self {
+        Self {
+            volumes: BTreeMap::new(),
+            has_objects: true,
+            ..Self::new(chance, None, trace)
+        }
+    }
+
+    pub const fn chance(&self) -> &Chance {
+        &self.chance
+    }
+
+    /// For how long a node hears nothing new.
+    pub fn delay(&self) -> Duration {
+        match self.chance.percent(self.slow_percent) {
+            true => self.chance.millis(0, 1_000),
+            false => Duration::ZERO,
+        }
+    }
+
+    /// Ends the faults of the target and the nodes.
+    pub const fn heal(&mut self) {
+        (self.failing_percent, self.slow_percent) = (0, 0);
+    }
+
+    pub fn count(&mut self, what: &str) {
         self.trace.event(what);
         *self.work.entry(what.to_owned()).or_default() += 1;
     }
@@ -127,20 +182,7 @@ impl Storage {
             last: *chance.pick(&[1, 2, 2]).unwrap_or(&1),
             daily: *chance.pick(&[0, 2]).unwrap_or(&0),
         };
-        let site = Site {
-            repositories: target::first_repositories(),
-            volumes: nodes::first_volumes(),
-            written: BTreeMap::new(),
-            instants: BTreeMap::new(),
-            work: BTreeMap::new(),
-            is_changed: false,
-            term: 0,
-            failing_percent: *chance.pick(&[0, 0, 3]).unwrap_or(&0),
-            slow_percent: *chance.pick(&[0, 1, 3]).unwrap_or(&0),
-            flaw,
-            chance,
-            trace: trace.clone(),
-        };
+        let site = Site::new(chance, flaw, trace);
         Self {
             site: Arc::new(Mutex::new(site)),
             facts: Arc::default(),
@@ -174,10 +216,9 @@ impl Storage {
         std::mem::take(&mut self.site.lock().is_changed)
     }
 
-    /// Ends the faults of the target and the nodes. The operator begins only one more backup.
+    /// The operator begins only one more backup.
     pub fn heal(&mut self) {
-        let mut site = self.site.lock();
-        (site.failing_percent, site.slow_percent) = (0, 0);
+        self.site.lock().heal();
         self.requested_before = Some(self.facts.requested("backup"));
     }
 

@@ -9,15 +9,23 @@ use std::process::Command;
 const SEEDS: u64 = 2_000;
 
 /// Mistakes that show at one rare moment, and the sort of runs that has many of them.
-const RARE: [(&str, &str); 4] = [
+const RARE: [(&str, &str); 8] = [
+    ("kept-data-is-free", "--sort=mistakes"),
+    ("drain-skips-deleted-claim", "--sort=mistakes"),
+    ("restore-ignores-drain", "--sort=mistakes"),
+    ("restore-ignores-requests", "--sort=mistakes"),
     ("gap-in-append", "--sort=lean"),
     ("old-answer-counts", "--sort=parted"),
     ("purged-awaited", "--sort=torn"),
     ("snapshot-behind", "--sort=lean"),
 ];
 
-/// The invariants that mistakes of the verb layer break.
-const BREAKS: [(&str, &str); 6] = [
+/// The invariants that mistakes of the verb layer, of restores and of drains break.
+const BREAKS: [(&str, &str); 10] = [
+    ("kept-data-is-free", "newest data"),
+    ("drain-skips-deleted-claim", "nothing is left"),
+    ("restore-ignores-drain", "the pod can run"),
+    ("restore-ignores-requests", "the pod can run"),
     ("update-unconditional", "no lost update"),
     ("page-of-present", "pages of one revision"),
     ("present-assumed", "fresh reads"),

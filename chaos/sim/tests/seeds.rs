@@ -94,6 +94,16 @@ fn new_leaders_take_over_each_kind_of_work_and_the_run_repeats() {
 }
 
 #[test]
+fn overlapping_mistakes_cost_no_data_and_the_run_repeats() {
+    let output = simulate(&["--sort=mistakes", "--twice", "--from=1", "--seeds=2"]);
+    passes(&output);
+    let summary = String::from_utf8_lossy(&output.stdout);
+    for deed in ["Restore", "Undo", "DeleteNamespace"] {
+        assert!(summary.contains(deed), "no {deed:?} in {summary}");
+    }
+}
+
+#[test]
 fn each_flaw_of_target_and_nodes_breaks_its_invariant() {
     for (flaw, invariant) in [
         ("prunes-snapshot", "backups are complete"),

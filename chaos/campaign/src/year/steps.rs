@@ -5,6 +5,7 @@
 
 mod applications;
 mod faults;
+mod mistakes;
 mod operations;
 mod releases;
 
@@ -12,6 +13,7 @@ use crate::cluster::Cluster;
 use crate::limits::MACHINES;
 use anyhow::Result;
 use clap::ValueEnum;
+use mistakes::Sequel;
 use rand::{RngExt as _, SeedableRng as _, rngs::SmallRng, seq::SliceRandom as _};
 
 /// docs/concepts/reliability.md describes each.
@@ -24,6 +26,9 @@ pub(crate) enum Kind {
     Backup,
     Restore,
     Drain,
+    DeletedClaim,
+    WrongRestore,
+    Overlap,
     Firewall,
     OldImages,
     Reboot,
@@ -122,6 +127,7 @@ impl Kind {
             Self::Backup | Self::Month => 12,
             Self::Load | Self::Mistake => 9,
             Self::Undo | Self::Restore | Self::Drain => 6,
+            Self::DeletedClaim | Self::WrongRestore | Self::Overlap => 6,
             Self::Reboot | Self::PowerCut | Self::BadRelease => 4,
             Self::Upgrade | Self::UpgradeUndo | Self::UpgradeCut => 1,
             Self::CrashingRelease | Self::ClusterReboot | Self::OldImages => 1,
@@ -142,6 +148,13 @@ impl Step {
             Kind::Backup => cluster.back_up().map(|(id, _)| id),
             Kind::Restore => cluster.restore(machine),
             Kind::Drain => cluster.drain(machine),
+            Kind::DeletedClaim => cluster.delete_claim(self.choose(&[
+                Sequel::Nothing,
+                Sequel::Drain,
+                Sequel::PodRestarts,
+            ])),
+            Kind::WrongRestore => cluster.restore_and_undo(machine),
+            Kind::Overlap => cluster.overlap(machine, self.choose(&[true, false])),
             Kind::Firewall => cluster.deny_port(machine),
             Kind::OldImages => cluster.claim_space_of_images(machine),
             Kind::Reboot => cluster.reboot(machine),

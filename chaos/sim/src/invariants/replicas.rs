@@ -31,7 +31,8 @@ impl Invariant for Replicas {
                         }
                     }
                     PODS => {
-                        let Some(owner) = object.controller() else {
+                        let owner = object.controller().filter(|it| &*it.kind == "ReplicaSet");
+                        let Some(owner) = owner else {
                             continue;
                         };
                         let pods = active.entry(owner.uid.clone()).or_default();

@@ -16,7 +16,7 @@ const RESOURCES: [(&str, Option<&str>); 9] = [
     ("pods", Some(NAMESPACE)),
     ("persistentvolumeclaims", None),
     ("persistentvolumes", None),
-    ("volumemoves.pontoon", None),
+    ("backuprestores.pontoon", None),
     ("backups.pontoon", None),
     (SERIES, None),
     ("backupjobs.pontoon", None),
@@ -168,8 +168,8 @@ impl Facts {
             (self.state["backup"]["running"].is_object(), "a backup"),
             (self.state["mustThin"] == true, "retention"),
             (self.state["check"]["running"]["prunes"] == true, "a prune"),
-            (self.has_move("Copying"), "a first pass"),
-            (self.has_move("Stopped"), "a last pass"),
+            (self.has_move("open"), "a first pass"),
+            (self.has_move("stopped"), "a last pass"),
         ];
         all.into_iter().filter_map(|(is, it)| is.then_some(it))
     }
@@ -192,8 +192,8 @@ impl Facts {
         for (name, now) in &self.moves {
             match text(&now["stage"]) {
                 _ if before.moves.get(name) == Some(now) => {}
-                "Done" => ended.push("move done"),
-                "Failed" => ended.push("move abandoned"),
+                "done" => ended.push("move done"),
+                "givenUp" => ended.push("move abandoned"),
                 _ => {}
             }
         }

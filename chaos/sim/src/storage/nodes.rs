@@ -7,7 +7,7 @@ use super::{Flaw, Site};
 use pontoon_backups::internal::Snapshot;
 use pontoon_wire::internal::node::v1::BackupJobResult;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +21,9 @@ pub struct Volume {
     /// Its contents: so many writes to this PVC.
     pub claim: String,
     pub writes: u64,
+    /// In a run with mistakes: the numbers of these writes, and the disk space that it takes.
+    pub rows: BTreeSet<u64>,
+    pub bytes: u64,
     pub is_mounted: bool,
     /// No pod opens it with this version of the PVC or an older one.
     pub seal: Option<u64>,

@@ -62,6 +62,19 @@ pub fn first(keep: Keep) -> Transaction {
     let namespace = json!({
         "apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE, "uid": NAMESPACE},
     });
+    let mut all = create(Transaction::default(), "namespaces", &namespace);
+    for name in NODES {
+        all = create(all, "nodes", &node(name));
+    }
+    for (name, node) in CLAIMS {
+        all = create(all, "persistentvolumeclaims", &claim(name));
+        all = create(all, "persistentvolumes", &volume(name, node));
+    }
+    target_record(all, keep)
+}
+
+/// Adds the backup target.
+pub fn target_record(all: Transaction, keep: Keep) -> Transaction {
     let target = json!({
         "apiVersion": "pontoon/v1", "kind": "BackupTarget", "metadata": {"name": "target"},
         "record": {
@@ -71,14 +84,6 @@ pub fn first(keep: Keep) -> Transaction {
             "since": crate::machine::EPOCH_SECONDS,
         },
     });
-    let mut all = create(Transaction::default(), "namespaces", &namespace);
-    for name in NODES {
-        all = create(all, "nodes", &node(name));
-    }
-    for (name, node) in CLAIMS {
-        all = create(all, "persistentvolumeclaims", &claim(name));
-        all = create(all, "persistentvolumes", &volume(name, node));
-    }
     create(all, "backuptargets.pontoon", &target)
 }
 

@@ -77,7 +77,7 @@ impl Storage {
         }
         let pods = facts.pods.values();
         let pods = pods.map(|it| text(&it["metadata"]["uid"]).to_owned());
-        let is_idle = !facts.has_move("Copying") && !facts.has_move("Stopped");
+        let is_idle = !facts.has_move("open") && !facts.has_move("stopped");
         is_idle.then(|| Call::Drain(node, pods.collect()))
     }
 }

@@ -5,9 +5,10 @@ use super::facts::Table;
 use super::{Flaw, SharedSite, Site, TICK, travel};
 use async_trait::async_trait;
 use pontoon_backups::Error;
-use pontoon_backups::internal::{Repositories, Repository, Snapshot};
+use pontoon_backups::internal::{Repositories, Repository, Snapshot, Wanted};
 use pontoon_repository::Error::{NoRepository, NoSnapshot, WrongPassphrase};
 use pontoon_repository::{NewSnapshot, StoreError, Target};
+use pontoon_state::{Key, Meta, Object};
 use std::collections::BTreeMap;
 use std::io::Read;
 
@@ -44,7 +45,7 @@ impl Site {
     }
 
     /// Gives a snapshot its id, and stores it.
-    pub(super) fn add(
+    pub fn add(
         &mut self,
         (name, key): (&str, &str),
         mut new: Snapshot,
@@ -122,6 +123,27 @@ impl Repository for Opened {
     async fn get(&self, id: String) -> Result<Snapshot, Error> {
         let found = self.list().await?.into_iter().find(|it| it.id == id);
         Ok(found.ok_or(NoSnapshot(id))?)
+    }
+
+    async fn objects(&self, _: String, id: String, wants: Wanted) -> Result<Vec<Object>, Error> {
+        let read = |site: &mut Site| {
+            Ok(site
+                .snapshot(&self.name, &id)
+                .ok_or_else(|| NoSnapshot(id.clone()))?
+                .clone())
+        };
+        let all = self.target.call(50, read).await?.into_iter();
+        let wanted = all.filter_map(|(name, object)| {
+            let parts: [&str; 3] = Vec::from_iter(name.splitn(3, '/')).try_into().ok()?;
+            let json = wants(parts).then(|| object.to_string())?;
+            Some(Object {
+                key: Key::new(parts[0], parts[1], parts[2]),
+                revision: pontoon_api::Revision(super::facts::revision(&object)),
+                meta: Meta::read(parts[0], json.as_bytes()).ok()?,
+                json: json.into(),
+            })
+        });
+        Ok(wanted.collect())
     }
 
     async fn add(&self, file: Box<dyn Read + Send>, new: NewSnapshot) -> Result<Snapshot, Error> {

@@ -1,7 +1,7 @@
 //! The two nodes of a move, as `moves.proto` describes them. They obey any member.
 
 use super::nodes::Volume;
-use super::{Flaw, SharedSite, TICK, travel};
+use super::{Flaw, SharedSite, Site, TICK, travel};
 use async_trait::async_trait;
 use pontoon_volume_control::internal::{Counters, MoveError, Nodes, Transfer};
 use pontoon_wire::node::v1::move_order::Order;
@@ -22,10 +22,18 @@ async fn reach(site: &SharedSite, millis: u64) -> Result<(), MoveError> {
     reached.ok_or_else(|| MoveError::Node("the tunnel broke off".into()))
 }
 
+fn check_power(site: &Site, nodes: [&str; 2]) -> Result<(), MoveError> {
+    let off = nodes.into_iter().find(|it| site.off.contains(*it));
+    off.map_or(Ok(()), |it| {
+        Err(MoveError::Node(format!("node {it} is not connected")))
+    })
+}
+
 #[async_trait]
 impl Nodes for SimNodes {
     async fn connect(&self, from: &str, to: &str) -> Result<Box<dyn Transfer>, MoveError> {
         reach(&self.0, 20).await?;
+        check_power(&self.0.lock(), [from, to])?;
         Ok(Box::new(SimTransfer {
             site: self.0.clone(),
             from: from.into(),
@@ -49,6 +57,7 @@ impl SimTransfer {
     /// Reads the source. With a seal, it gives false and does nothing while a pod has the volume.
     fn read(&mut self, seal: Option<u64>) -> Result<bool, MoveError> {
         let site = &mut *self.site.lock();
+        check_power(site, [&self.from, &self.copy.node])?;
         let source = site.volumes.get_mut(&self.source);
         let source = source.filter(|it| it.node == self.from);
         let source = source.ok_or_else(|| MoveError::Node("the volume is not here".into()))?;
@@ -58,6 +67,7 @@ impl SimTransfer {
         source.seal = source.seal.max(seal);
         if seal.is_none() || site.flaw != Some(Flaw::SkipsLastPass) {
             (self.copy.claim, self.copy.writes) = (source.claim.clone(), source.writes);
+            self.copy.rows.clone_from(&source.rows);
         }
         Ok(true)
     }
@@ -71,7 +81,7 @@ impl Transfer for SimTransfer {
         copy: ReceiveVolume,
         _: &Counters,
     ) -> Result<(), MoveError> {
-        (self.source, self.name) = (source.into(), copy.name);
+        (self.source, self.name, self.copy.bytes) = (source.into(), copy.name, copy.bytes);
         reach(&self.site, 20).await
     }
 

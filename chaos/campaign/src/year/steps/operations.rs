@@ -58,19 +58,18 @@ impl Cluster {
         Ok(self.backup.insert((id.to_owned(), from..now())).clone())
     }
 
-    pub(super) fn restore(&mut self, machine: usize) -> Result<String> {
-        // Scheduled backups may have pushed the last one out of the retention.
+    /// Scheduled backups may have pushed the last one out of the retention.
+    pub(super) fn usable_backup(&mut self) -> Result<(String, Range<Moment>)> {
         let listed = self.await_json("backup list")?;
-        let (id, backup) = match self.backup.clone() {
-            Some(last)
-                if items(&listed["backups"])
-                    .iter()
-                    .any(|it| it["id"] == last.0) =>
-            {
-                last
-            }
-            _ => self.back_up()?,
-        };
+        let is_listed = |id: &str| items(&listed["backups"]).iter().any(|it| it["id"] == id);
+        match self.backup.clone() {
+            Some(last) if is_listed(&last.0) => Ok(last),
+            _ => self.back_up(),
+        }
+    }
+
+    pub(super) fn restore(&mut self, machine: usize) -> Result<String> {
+        let (id, backup) = self.usable_backup()?;
         // This write must be gone afterwards.
         self.database_machine()?;
         let from = now();
@@ -156,7 +155,7 @@ impl Cluster {
     }
 
     /// A restore keeps the former volume until somebody deletes it.
-    fn delete_unused_volumes(&mut self) -> Result<()> {
+    pub(super) fn delete_unused_volumes(&mut self) -> Result<()> {
         let used = self.await_json("get pvc data-db-0")?;
         let volumes = self.await_json("get pv")?;
         let volumes = items(&volumes["items"]).iter();
