@@ -98,6 +98,7 @@ const NOT_RUNNABLE: &[&str] = &[
     "restore pvc/{} -n {}",
     "restore pvc/{} -n {}",
     "restore pvc/{} -n {} --hand-over",
+    "uncordon {}",
     "volume move",
     "volume replicate",
     "volume replicate {} -n {}",
