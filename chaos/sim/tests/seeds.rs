@@ -95,7 +95,7 @@ fn new_leaders_take_over_each_kind_of_work_and_the_run_repeats() {
 
 #[test]
 fn overlapping_mistakes_cost_no_data_and_the_run_repeats() {
-    let output = simulate(&["--sort=mistakes", "--twice", "--from=1", "--seeds=2"]);
+    let output = simulate(&["--sort=mistakes", "--twice", "--from=3", "--seeds=2"]);
     passes(&output);
     let summary = String::from_utf8_lossy(&output.stdout);
     for deed in ["Restore", "Undo", "DeleteNamespace"] {
