@@ -3,12 +3,16 @@
 
 use crate::{check, data, forecast, locks, replicas};
 use k8s_openapi::api::core::v1::{Node, Pod};
+use pontoon_api::internal::conditions::Conditions as _;
 use pontoon_objects::VerbError;
 use pontoon_objects::disruption::Budget;
 use pontoon_objects::internal::operation::{Member, Purpose, Stage, split};
 use pontoon_objects::internal::{Data, OwnStore, data_on};
 use pontoon_state::{Stored, View};
-use pontoon_successors::internal::{Leaving, prefetch_for_drain, prepare_drain, spare_of};
+use pontoon_successors::internal::pods::is_ready;
+use pontoon_successors::internal::{
+    Leaving, may_have_spare, prefetch_for_drain, prepare_drain, spare_of,
+};
 use pontoon_volume_control::internal::operations::is_cordoned;
 use pontoon_volume_control::internal::{Locked, find_move, start_moves};
 use pontoon_wire::internal::pontoon::v1::drained_pod::State;
@@ -294,6 +298,15 @@ impl Drain<'_> {
             true => prepare_drain(self.store, &asked.node, Some(&leaving)).await?,
             false => Vec::new(),
         };
+        let unspared = pods.iter().zip(&leaving).filter(|(pod, it)| {
+            let key = pod.key();
+            let has_spare = holdups.iter().any(|it| {
+                *it.namespace == *key.namespace && *it.pod == *key.name && !it.spare.is_empty()
+            });
+            it.wants_spare && !has_spare && progress.failures.is_empty()
+        });
+        let warnings = Vec::from_iter(unspared.filter_map(|(pod, _)| without_spare(view, *pod)));
+        progress.warnings.extend(warnings);
         progress.is_preparing = !holdups.is_empty() || !progress.failures.is_empty();
         progress.has_failed_pulls = !holdups.is_empty() && holdups.iter().all(|it| it.has_failed);
         for holdup in holdups {
@@ -307,6 +320,23 @@ impl Drain<'_> {
         }
         Ok(!progress.is_preparing)
     }
+}
+
+/// The warning for a pod that could have a spare, and waits for none.
+fn without_spare(view: &View, pod: Stored<'_, Pod>) -> Option<String> {
+    let why = match spare_of(view, pod) {
+        None if is_ready(&pod) && may_have_spare(view, pod) => "it could not be created".to_owned(),
+        Some(spare) if spare.meta().node.is_none() => {
+            let spare = spare.content().ok()?;
+            let message = spare.condition("PodScheduled")?.message.as_deref();
+            format!("it was not placed ({})", message.unwrap_or_default())
+        }
+        _ => return None,
+    };
+    Some(format!(
+        "pod {} goes without a spare: {why}",
+        pod.key().path()
+    ))
 }
 
 fn subject(it: &VolumeMove) -> String {

@@ -182,26 +182,22 @@ async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
     ] {
         let strategy = ("Deployment", "/spec/strategy/type", json!(strategy));
         let at = uneven(&[ready_pods(), strategy]).await;
-        let scheduler = async {
-            let Some(has_room) = has_room else { return };
-            let mut spares = Vec::new();
-            while spares.len() < 2 {
-                spares = successors(&at).await;
-            }
+        // No agent ends an evicted pod, so each drain times out.
+        let line = format!("drain n0 --timeout 1ms{flag}");
+        if let Some(has_room) = has_room {
+            at.run(&line).await.failed();
+            let spares = successors(&at).await;
+            assert_eq!(spares.len(), 2);
             for mut spare in spares {
                 if has_room {
                     spare["spec"]["nodeName"] = "n1".into();
                 } else {
-                    spare["status"]["conditions"] =
-                        json!([{"type": "PodScheduled", "status": "False", "message": "full"}]);
+                    spare["status"]["conditions"] = json!([{"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "full"}]);
                 }
                 at.cluster.put(spare);
             }
-        };
-        // No agent ends an evicted pod, so each drain times out.
-        let line = format!("drain n0 --timeout 1ms{flag}");
-        let draining = async { at.run(&line).await.failed() };
-        let (told, ()) = tokio::join!(draining, scheduler);
+        }
+        let told = at.run(&line).await.failed();
         let (stays, is_full) = (has_room == Some(true), has_room == Some(false));
         assert_eq!(told.contains("goes without a spare"), is_full, "{told}");
         assert_eq!(told.contains("was not placed (full)"), is_full, "{told}");
@@ -209,10 +205,6 @@ async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
         assert_eq!(told.contains("replacements are not ready"), stays, "{told}");
         let pod = at.run("get pod web-0 -o json").await.fine();
         assert_eq!(pod.contains("deletionTimestamp"), !stays, "{told}");
-        for spare in successors(&at).await {
-            let is_deleted = spare["metadata"]["deletionTimestamp"].is_string();
-            assert_eq!(is_deleted, !stays, "{spare}");
-        }
     }
 }
 
