@@ -251,7 +251,8 @@ fn a_dead_machine_loses_its_traffic_and_one_without_an_agent_keeps_it() {
     let served_by = |nodes: &str| {
         eventually(&format!("{nodes} serve"), || {
             let path = "-o=jsonpath={.subsets[0].addresses[*].nodeName}";
-            let shown = servers.pontoon(1, ["get", "endpoints/web", path]).ok();
+            let get = ["get", "endpoints/web", "--ignore-not-found", path];
+            let shown = servers.pontoon(1, get).ok();
             let mut serving: Vec<&str> = shown.split_whitespace().collect();
             serving.sort_unstable();
             (serving.join(" ") == nodes).then_some(()).ok_or(shown)

@@ -122,6 +122,8 @@ async fn a_leader_whose_snapshot_is_damaged_stops_and_does_not_start_on_it_again
     }
     let snapshots = members.root(leader).join("snapshots");
     let snapshot = until("the last snapshot", async || {
+        // One that became due while another was built begins only with a further entry.
+        members.write(leader, "more", "v").await;
         // The next is due when so many entries have come.
         let wanted = members.at(leader).applied_index().saturating_sub(39);
         fs::read_dir(&snapshots).unwrap().find_map(|entry| {
