@@ -54,13 +54,7 @@ impl Cluster {
     }
 
     pub(super) fn restore_and_undo(&mut self, machine: usize) -> Result<String> {
-        let (id, _) = self.usable_backup()?;
-        // The restore removes this write, and the undo must bring it back.
-        self.database_machine()?;
-        let from = now();
-        self.pontoon(&format!("restore pvc/data-db-0 --backup {id} --yes"))?;
-        let restore = from..now();
-        self.settle(machine)?;
+        let (id, _, restore) = self.restore_database(machine)?;
         let from = now();
         self.pontoon("undo -n default --yes --summary")?;
         self.clients

@@ -68,7 +68,11 @@ impl Cluster {
         }
     }
 
-    pub(super) fn restore(&mut self, machine: usize) -> Result<String> {
+    /// Gives the backup, its time, and that of the restore.
+    pub(super) fn restore_database(
+        &mut self,
+        machine: usize,
+    ) -> Result<(String, Range<Moment>, Range<Moment>)> {
         let (id, backup) = self.usable_backup()?;
         // This write must be gone afterwards.
         self.database_machine()?;
@@ -76,6 +80,11 @@ impl Cluster {
         self.pontoon(&format!("restore pvc/data-db-0 --backup {id} --yes"))?;
         let restore = from..now();
         self.settle(machine)?;
+        Ok((id, backup, restore))
+    }
+
+    pub(super) fn restore(&mut self, machine: usize) -> Result<String> {
+        let (id, backup, restore) = self.restore_database(machine)?;
         self.clients.records().database.restore(&backup, &restore);
         self.delete_unused_volumes()?;
         Ok(id)

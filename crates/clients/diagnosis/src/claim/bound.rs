@@ -136,7 +136,7 @@ pub(super) fn with_found_volume(look: &Lookup<'_>, verdict: Verdict, claim: &Cla
         .because(Evidence::keep_present_volume(forget))
 }
 
-/// The local volumes that a PVC of this name has had, the newest first.
+/// The local volumes that a PVC of this name has had, the newest first, without those of deleted nodes.
 fn former_volumes<'a>(look: &Lookup<'a>, claim: &Claim) -> Vec<&'a PersistentVolume> {
     let key = Key::FormerOf(claim.namespace.clone(), claim.name.clone());
     let all = look.separate().list(PersistentVolume::NAME, "", "");
@@ -145,7 +145,10 @@ fn former_volumes<'a>(look: &Lookup<'a>, claim: &Claim) -> Vec<&'a PersistentVol
             .flat_map(|it| it.by::<PersistentVolume>(&key)),
     );
     all.retain(|it| {
-        !it.is_deleted() && it.label(local::NODE).is_some() && it.label(local::FOUND).is_none()
+        let is_there = |node| !matches!(look.separate().get::<Node>("", node), Some(None));
+        !it.is_deleted()
+            && it.label(local::NODE).is_some_and(is_there)
+            && it.label(local::FOUND).is_none()
     });
     all.sort_by_key(|it| Reverse(it.status.last_phase_transition_time.clone()));
     all
@@ -164,14 +167,7 @@ pub(super) fn with_former_volumes(
     let expires = |it: &PersistentVolume| it.status.reason.text() == "Kept";
     let mut all = former_volumes(look, claim);
     // The source of a move has older data. It has this PVC's uid, unless that was made again since.
-    all.retain(|it| {
-        !(expires(it)
-            && it
-                .status
-                .message
-                .text()
-                .ends_with("this data is out of date"))
-    });
+    all.retain(|it| !expires(it) || it.annotation(local::MOVED_TO).is_none());
     all.retain(|it| it.name != claim.spec.volume_name.text());
     all.retain(|it| {
         !expires(it)

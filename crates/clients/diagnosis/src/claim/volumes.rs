@@ -21,7 +21,7 @@ pub(crate) fn verdict(volume: &PersistentVolume) -> Verdict {
         "Released" if volume.spec.persistent_volume_reclaim_policy.text() == "Retain" => {
             Level::Notice
         }
-        _ => return Verdict::unknown(State::in_phase(phase)),
+        _ => return Verdict::unknown(State::in_phase(phase)).quoting(status.message.text()),
     };
     Verdict::at(level, State::in_phase(phase))
         .quoting(status.message.text())

@@ -97,7 +97,7 @@ pub(crate) async fn begin(
     let mut plan = tokio::select! {
         biased;
         plan = examined => plan,
-        error = lasting_outage(&setting) => Err(error),
+        error = lasting_outage(setting.target.is_s3(), || target_error(&setting.target)) => Err(error),
     }?;
     let backup: Backup = records::get(&context.replica.view(), &plan.backup).unwrap_or_default();
     let images = Vec::from_iter(
@@ -122,13 +122,13 @@ pub(crate) async fn begin(
 }
 
 /// Ends when calls have waited for the target for too long. Only a person mounts a share again.
-async fn lasting_outage(setting: &Setting) -> Error {
+async fn lasting_outage(is_s3: bool, last_error: impl Fn() -> String) -> Error {
     let mut since = tokio::time::Instant::now();
     loop {
         tokio::time::sleep(TICK).await;
-        match target_error(&setting.target) {
+        match last_error() {
             error if error.is_empty() => since = tokio::time::Instant::now(),
-            error if !setting.target.is_s3() => return Error::Refused(error),
+            error if !is_s3 => return Error::Refused(error),
             error if since.elapsed() > PREVIEW_OUTAGE => {
                 let seconds = PREVIEW_OUTAGE.as_secs();
                 return Error::Refused(format!(
@@ -205,4 +205,25 @@ pub(crate) async fn cancel(context: &Context, path: &str) -> Result<(), Error> {
         Step::give_up("the restore was cancelled").draft(draft, &group)
     });
     written.await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::Instant;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_preview_outlasts_bad_minutes_of_s3_but_not_a_missing_share() {
+        for (is_s3, expected) in [(true, 600..610 + PREVIEW_OUTAGE.as_secs()), (false, 60..70)] {
+            let began = Instant::now();
+            // Every second minute is bad, and all from the tenth.
+            let last_error = || match began.elapsed().as_secs() / 60 {
+                minute if minute % 2 == 1 || minute >= 10 => "503".to_owned(),
+                _ => String::new(),
+            };
+            let error = lasting_outage(is_s3, last_error).await;
+            assert!(error.to_string().contains("503"));
+            assert!(expected.contains(&began.elapsed().as_secs()));
+        }
+    }
 }

@@ -72,12 +72,14 @@ fn warn_of_shared_disk(review: &Review<'_>) -> Result<(), Stop> {
     let brought = brought.filter(|(key, _)| key.is::<PersistentVolume>());
     let brought = brought.filter_map(|(_, it)| pontoon_api::decode::typed(it).ok());
     for other in stored.chain(brought) {
-        if disk_of(view, &other).is_some_and(|it| it.0 == node && it.1 == path)
-            && let Some(name) = other.metadata.name.filter(|it| *it != review.target.name)
+        if let Some((_, theirs)) = disk_of(view, &other).filter(|it| it.0 == node)
+            && (theirs.starts_with(path) || path.starts_with(theirs))
+            && let Some(name) =
+                (other.metadata.name.as_ref()).filter(|it| **it != review.target.name)
         {
             review.warn(format!(
                 "PersistentVolume {name} has {} of node {node} too, so the PVCs of both would read and overwrite each other's data",
-                path.display()
+                path.max(theirs).display()
             ));
         }
     }

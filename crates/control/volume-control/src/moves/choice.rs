@@ -1,27 +1,71 @@
 //! Which PVCs of a node move, and which of them together. It is pure.
 
 use super::Locked;
-use crate::operations::{Demand, Placement, claim_names, claimants, describe, lock_of, users};
+use crate::operations::{
+    Demand, NoPlace, Placement, claim_names, claimants, describe, lock_of, refusal, users,
+};
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
 use pontoon_api::volume::{self, local};
+use pontoon_objects::Stop;
 use pontoon_objects::internal::operation::{Member, Operation, Purpose, claim_key, split};
 use pontoon_objects::internal::{find_readable, readable, replication};
 use pontoon_state::{Stored, View};
 use pontoon_successors::internal::placement::is_pinned;
 use pontoon_wire::internal::pontoon::v1::StartMovesRequest;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 type Names = BTreeSet<String>;
 
-/// The new moves of an order. The error names each that cannot be made.
+/// Why a group of PVCs cannot move.
+#[derive(Debug, thiserror::Error)]
+enum Obstacle {
+    #[error("PVC {0} {1}")]
+    Locked(String, String),
+    #[error("pod {0} uses it and is not to be evicted")]
+    StayingPod(String),
+    #[error("the template of pod {0} has a nodeName")]
+    PinnedPod(String),
+    #[error(
+        "its pod also uses the replicated PVC {0}, which a move cannot copy; replicate all PVCs of the pod"
+    )]
+    Replicated(String),
+    #[error(transparent)]
+    NoPlace(#[from] NoPlace),
+}
+
+/// The new moves of an order. The error names each that cannot be made. A dry run first makes room
+/// for the volumes of the nodes that are drained before this one.
 pub(super) fn choose(
     view: &View,
     (order, locked): (&StartMovesRequest, Locked),
     others: &[Vec<Member>],
     now: i64,
-) -> Result<Vec<Vec<Member>>, String> {
-    let (mut placement, mut moves, mut refusals) = (None, Vec::new(), Vec::new());
+) -> Result<Vec<Vec<Member>>, Stop> {
+    let mut placement = LazyCell::new(|| Placement::new(view, others, &|_| true, now));
+    let mut place = |demand: &Demand<'_>| placement.choose(demand);
+    let earlier = order.avoid.iter().take_while(|it| **it != order.node);
+    for node in earlier.filter(|_| order.dry_run && order.unused) {
+        let pods = view.of::<Pod>().on_node(node);
+        let order = StartMovesRequest {
+            node: node.clone(),
+            pods: pods.map(|it| it.meta().uid.to_string()).collect(),
+            ..order.clone()
+        };
+        // That node's own check tells of a refusal.
+        drop(plan(view, (&order, Locked::Skip), others, &mut place));
+    }
+    plan(view, (order, locked), others, &mut place)
+}
+
+fn plan(
+    view: &View,
+    (order, locked): (&StartMovesRequest, Locked),
+    others: &[Vec<Member>],
+    place: &mut dyn FnMut(&Demand<'_>) -> Result<String, NoPlace>,
+) -> Result<Vec<Vec<Member>>, Stop> {
+    let (mut moves, mut refusals) = (Vec::new(), Vec::new());
     for group in groups(view, order, others) {
         // Replicated volumes switch over when their pods have left the cordoned node.
         let (replicated, mut group): (Vec<_>, Vec<_>) = group.into_iter().partition(|(_, it)| {
@@ -30,7 +74,7 @@ pub(super) fn choose(
         });
         let lock = group.iter().find_map(|(path, _)| {
             let lock = lock_of(view, view.get(&claim_key(path))?)?;
-            Some(format!("PVC {path} {lock}"))
+            Some(Obstacle::Locked(path.clone(), lock))
         });
         if group.is_empty() || (lock.is_some() && locked == Locked::Skip) {
             continue;
@@ -45,12 +89,7 @@ pub(super) fn choose(
             }
             lock.map_or(Ok(()), Err)?;
             check_unshared(&demand.pods, &replicated)?;
-            let placement =
-                placement.get_or_insert_with(|| Placement::new(view, others, &|_| true, now));
-            placement
-                .choose(&demand)
-                .map(Some)
-                .map_err(|why| why.to_string())
+            Ok(Some(place(&demand)?))
         });
         match chosen {
             Ok(None) => {}
@@ -74,11 +113,11 @@ pub(super) fn choose(
     if refusals.is_empty() {
         Ok(moves)
     } else {
-        Err(refusals.join("\n  "))
+        Err(refusal(refusals.join("\n  ")))
     }
 }
 
-fn check_unshared(pods: &[Pod], replicated: &[Member]) -> Result<(), String> {
+fn check_unshared(pods: &[Pod], replicated: &[Member]) -> Result<(), Obstacle> {
     let used = Names::from_iter(pods.iter().flat_map(claim_names));
     match replicated
         .iter()
@@ -86,9 +125,7 @@ fn check_unshared(pods: &[Pod], replicated: &[Member]) -> Result<(), String> {
         .find(|it| used.contains(*it))
     {
         None => Ok(()),
-        Some(claim) => Err(format!(
-            "its pod also uses the replicated PVC {claim}, which a move cannot copy; replicate all PVCs of the pod"
-        )),
+        Some(claim) => Err(Obstacle::Replicated(claim.to_owned())),
     }
 }
 
@@ -170,7 +207,7 @@ fn together(view: &View, namespace: &str, mut claims: Names) -> Vec<Names> {
 }
 
 /// Whether the order asks for a move. It must allow the eviction of all its pods, or of none.
-fn is_wanted(view: &View, order: &StartMovesRequest, group: &[Member]) -> Result<bool, String> {
+fn is_wanted(view: &View, order: &StartMovesRequest, group: &[Member]) -> Result<bool, Obstacle> {
     let users = users(view, group);
     let is_named = |pod: &Stored<'_, Pod>| order.pods.iter().any(|uid| **uid == *pod.meta().uid);
     // A pod that an earlier drain has left Pending has no node.
@@ -182,12 +219,10 @@ fn is_wanted(view: &View, order: &StartMovesRequest, group: &[Member]) -> Result
         .filter(|pod| pod.meta().node.is_some())
         .partition(is_named);
     if let Some(other) = others.first() {
-        let name = &other.key().name;
-        return Err(format!("pod {name} uses it and is not to be evicted"));
+        return Err(Obstacle::StayingPod(other.key().name.to_string()));
     }
     if let Some(pod) = named.iter().find(|pod| is_pinned(view, **pod)) {
-        let name = &pod.key().name;
-        return Err(format!("the template of pod {name} has a nodeName"));
+        return Err(Obstacle::PinnedPod(pod.key().name.to_string()));
     }
     Ok(true)
 }

@@ -91,11 +91,11 @@ pub(super) fn begin(
             group[0].1.former_node, order.node
         )));
     }
-    let fresh = choice::choose(view, (order, locked), &moves, draft.request.now.as_second());
+    let fresh = choice::choose(view, (order, locked), &moves, draft.request.now.as_second())?;
     moves.retain(|it| {
         it[0].1.purpose == Purpose::Move && !it[0].1.is_over() && it[0].1.former_node == order.node
     });
-    for group in fresh.map_err(refusal)? {
+    for group in fresh {
         moves.push(Transition::begin(draft, group).finish()?);
     }
     Ok(moves)

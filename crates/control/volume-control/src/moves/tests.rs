@@ -6,7 +6,7 @@ use super::*;
 use crate::operations::begin_returns;
 use crate::tests::{bound, get, store_with};
 use futures::FutureExt as _;
-use pontoon_api::volume::{CLAIMS, VOLUMES};
+use pontoon_api::volume::{CLAIMS, VOLUMES, local};
 use pontoon_fixtures::{Edit as _, Store as _, object, owner, pvc_volume};
 use pontoon_objects::{Origin, Request, User};
 use pontoon_state::records::Record as _;
@@ -176,7 +176,7 @@ fn a_selected_pod_without_a_node_takes_its_volume_along() {
         ..StartMovesRequest::default()
     };
     let choose = || {
-        let chosen = choice::choose(&stage.0.view(), (&order, Locked::Refuse), &[], 0);
+        let chosen = stage.run(|it| choice::choose(it.view, (&order, Locked::Refuse), &[], 0));
         chosen.map(|all| Vec::from_iter(all.iter().map(|it| it[0].1.group.clone())))
     };
     assert_eq!(choose().unwrap(), [X]);
@@ -192,6 +192,37 @@ fn a_move_that_no_node_suits_is_refused_in_the_words_of_the_scheduler() {
     stage.pod("db", &["x"], large);
     let refused = stage.begin(&["db"]).unwrap_err();
     assert!(refused.contains("Insufficient cpu"), "{refused}");
+}
+
+#[test]
+fn the_check_of_a_drain_counts_the_volumes_of_nodes_that_are_drained_before() {
+    let stage = Stage::new();
+    let space = |amount| json!({"pontoon/volume-space": amount});
+    for (name, node) in [("x", "a"), ("y", "b")] {
+        stage.claim(name);
+        let labels = json!({local::NODE: node});
+        stage.set(
+            VOLUMES,
+            &format!("{name}-volume"),
+            "/metadata/labels",
+            labels,
+        );
+    }
+    let check = |node: &str| {
+        let order = StartMovesRequest {
+            node: node.into(),
+            avoid: vec!["a".into(), "b".into()],
+            unused: true,
+            dry_run: true,
+            ..StartMovesRequest::default()
+        };
+        stage.run(|it| choice::choose(it.view, (&order, Locked::Skip), &[], 0).map(drop))
+    };
+    stage.set("nodes", "c", "/status/capacity", space("1500Mi"));
+    check("a").unwrap();
+    assert!(check("b").unwrap_err().contains("enough free storage"));
+    stage.set("nodes", "c", "/status/capacity", space("2500Mi"));
+    check("b").unwrap();
 }
 
 #[test]
@@ -541,7 +572,18 @@ fn a_pvc_returns_to_a_former_volume_only_where_its_pods_can_run() {
         .0;
     assert!(warnings[0].contains("stay Pending"), "{warnings:?}");
     stage.cordon("a", false);
-    assert_eq!(begin().unwrap(), [""; 0]);
+    let former = stage.get(VOLUMES, X);
+    let mut shrunk = former.clone();
+    shrunk["metadata"]["annotations"]["pontoon/used-bytes"] = "1".into();
+    stage.0.put(shrunk);
+    let space = json!({"pontoon/volume-space": "1500Mi"});
+    stage.set("nodes", "a", "/status/capacity", space);
+    let warnings = stage.draft(|draft| begin_returns(draft, &returns));
+    let warnings = warnings.unwrap().0;
+    assert!(warnings[0].contains("node a lacks"), "{warnings:?}");
+    stage.0.put(former);
+    let [outdated] = begin().unwrap().try_into().unwrap();
+    assert!(outdated.contains("lacks all that was written since"));
     let claim = stage.get(CLAIMS, "x");
     assert_eq!(claim["spec"]["volumeName"], X);
     assert_eq!(claim["status"]["conditions"][0]["reason"], "Stopped");

@@ -53,7 +53,7 @@ pub(super) fn write(
             );
         }
     }
-    let is_foreign = |it: &Value| it["type"] != MOVING && it["type"] != MOVE_ERROR;
+    let is_foreign = |it: &Value| !matches!(it.kind(), Some(MOVING | MOVE_ERROR));
     if !claim.conditions().iter().all(is_foreign) {
         members::retain(&mut claim["status"], "conditions", is_foreign);
     }

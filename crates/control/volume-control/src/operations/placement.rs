@@ -183,7 +183,7 @@ impl<'a> Placement<'a> {
     /// Chooses a node, and takes the disk space and the room for the pods there.
     pub fn choose(&mut self, demand: &Demand<'_>) -> Result<String, NoPlace> {
         let (first, bytes) = (&demand.group[0].1, demand.bytes);
-        let node = self.find(demand).map_err(NoPlace::Unsuited)?;
+        let node = self.find(demand)?;
         let best = (self.candidates.get_mut(node.as_str())).expect("only candidates have a rank");
         if best.is_full(demand) {
             let free = best.room.unwrap_or(0);
@@ -238,6 +238,7 @@ impl<'a> Placement<'a> {
         behind.iter().for_each(|it| self.count(it, true));
         found
             .err()
+            .map(|why| why.to_string())
             .or(is_closed.then(|| "the node is cordoned".to_owned()))
     }
 
@@ -262,7 +263,7 @@ impl<'a> Placement<'a> {
     }
 
     /// The best node for all pods. Everything stays counted as it was.
-    fn find(&mut self, demand: &Demand<'_>) -> Result<String, String> {
+    fn find(&mut self, demand: &Demand<'_>) -> Result<String, NoPlace> {
         let (view, group) = (self.view, demand.group);
         let mut pods = demand.pods.clone();
         if pods.is_empty() {
@@ -300,7 +301,7 @@ impl<'a> Placement<'a> {
         demand: &Demand<'_>,
         pods: &[Pod],
         ranks: &mut Ranks<'a>,
-    ) -> Result<String, String> {
+    ) -> Result<String, NoPlace> {
         let mut first_refusal = None;
         loop {
             let (mut chosen, mut placed, mut refusal) = (None::<String>, Vec::new(), None);
@@ -309,10 +310,9 @@ impl<'a> Placement<'a> {
                 needs.extend(chosen.as_deref().or(demand.only_node).map(is_node));
                 let mut queue = Queue::new();
                 queue.set_pod_with(pod, Needs(needs));
-                let pending = queue
-                    .take(1)
-                    .pop()
-                    .ok_or("the scheduler does not take its pods")?;
+                let pending = queue.take(1).pop().ok_or_else(|| {
+                    NoPlace::Unsuited("the scheduler does not take its pods".into())
+                })?;
                 let decision = schedule_judged(&mut self.cluster, &pending, &mut |node, _| {
                     let unranked = Err("node(s) are not connected, or keep no local volumes");
                     ranks
@@ -340,7 +340,9 @@ impl<'a> Placement<'a> {
                     first_refusal.get_or_insert(why);
                     ranks.remove(node.as_str());
                 }
-                (None, why) => return Err(first_refusal.or(why).unwrap_or_default()),
+                (None, why) => {
+                    return Err(NoPlace::Unsuited(first_refusal.or(why).unwrap_or_default()));
+                }
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Gives PVCs volumes back that they had before. Nothing is to be filled, so the first transaction
 //! places and switches.
 
-use super::placement::{Demand, Placement};
+use super::placement::{Demand, NoPlace, Placement};
 use super::pods::{claim_names, claimants, holders, users};
 use super::volume::doomed_volume;
 use super::{Step, Transition, has_node, lock_of, refusal};
@@ -19,6 +19,39 @@ use pontoon_objects::{Draft, Stop};
 use pontoon_state::{Key, View, level};
 use pontoon_types::internal::suggest;
 use std::collections::BTreeSet;
+
+/// Why a PVC cannot get a volume back.
+#[derive(Debug, thiserror::Error)]
+enum Obstacle {
+    #[error("another of its volumes is named too")]
+    NamedTwice,
+    #[error("the PVC does not exist. `pontoon undo` of its deletion brings it back with its data")]
+    NoClaim,
+    #[error("it is no local volume")]
+    NotLocal,
+    #[error("it is no former volume")]
+    NotFormer,
+    #[error("one of the two is being deleted")]
+    Deleting,
+    #[error("{0}")]
+    PresentVolumeDeleted(String),
+    #[error("the PVC {0}")]
+    Locked(String),
+    #[error("its node was deleted")]
+    NodeDeleted,
+    #[error("its node {0} is not ready")]
+    NodeNotReady(String),
+    #[error("its pods could not run on node {0}: {1}")]
+    NoPlace(String, NoPlace),
+    #[error("pod {0} uses the PVC, and no controller would make it again: delete that pod first")]
+    BarePod(String),
+    #[error(
+        "pod {} cannot end while node {node} is not ready. If that machine is off, run `{}`",
+        pod.name,
+        suggest!("pontoon delete pod {} -n {} --force", pod.name, pod.namespace)
+    )]
+    StuckPod { pod: Key, node: String },
+}
 
 /// The PVC that had a volume, or has it.
 pub fn claim_of_former(view: &View, volume: &str) -> Result<Key, Stop> {
@@ -115,7 +148,7 @@ pub fn begin_returns(
         let path = claim.path();
         let cannot = |why| refusal(format!("PVC {path} cannot get volume {volume} back: {why}"));
         if members.iter().any(|it| it.0 == path) {
-            return Err(cannot("another of its volumes is named too".to_owned()));
+            return Err(cannot(Obstacle::NamedTwice));
         }
         let mut operation = operation(view, claim, volume).map_err(cannot)?;
         operation.group = format!("{}-{id:016x}-{}", claim.namespace, operation.destination());
@@ -138,18 +171,23 @@ pub fn begin_returns(
             Err(why) if holders(view, &group).is_empty() => warnings.push(format!(
                 "the pods of PVC {path} stay Pending until node {node} can run them: {why}"
             )),
-            Err(why) => {
-                return Err(cannot(format!(
-                    "its pods could not run on node {node}: {why}"
-                )));
-            }
+            Err(why) => return Err(cannot(Obstacle::NoPlace(node.to_owned(), why))),
         }
+        warnings.extend(group.iter().filter_map(|it| outdated(view, &it.1.volume)));
         let directories = vec![String::new(); group.len()];
         let mut transition = Transition::begin(draft, group);
         transition.take(&Step::Switch(directories))?;
         transition.finish()?;
     }
     Ok(warnings)
+}
+
+fn outdated(view: &View, name: &str) -> Option<String> {
+    let volume = find_readable::<PersistentVolume>(view, "", name)?;
+    let copy = annotation(&volume.metadata, local::MOVED_TO)?;
+    Some(format!(
+        "volume {name} lacks all that was written since its PVC moved to volume {copy}"
+    ))
 }
 
 /// A volume that gave its unused space to a restore must reserve that again.
@@ -174,12 +212,10 @@ fn lack_of_space(view: &View, group: &[Member]) -> Option<String> {
     })
 }
 
-fn operation(view: &View, key: &Key, name: &str) -> Result<Operation, String> {
-    let claim = view.get(key).ok_or(
-        "the PVC does not exist. `pontoon undo` of its deletion brings it back with its data",
-    )?;
+fn operation(view: &View, key: &Key, name: &str) -> Result<Operation, Obstacle> {
+    let claim = view.get(key).ok_or(Obstacle::NoClaim)?;
     let volume = find_readable::<PersistentVolume>(view, "", name).filter(local::is_local);
-    let volume = volume.ok_or("it is no local volume")?;
+    let volume = volume.ok_or(Obstacle::NotLocal)?;
     let node = volume
         .metadata
         .labels
@@ -187,19 +223,19 @@ fn operation(view: &View, key: &Key, name: &str) -> Result<Operation, String> {
         .and_then(|it| it.get(local::NODE));
     let node = node
         .filter(|it| has_node(view, it))
-        .ok_or("its node was deleted")?;
+        .ok_or(Obstacle::NodeDeleted)?;
     if claim.meta.deleting || volume.metadata.deletion_timestamp.is_some() {
-        Err("one of the two is being deleted".to_owned())
+        Err(Obstacle::Deleting)
     } else if let Some(why) = doomed_volume(view, claim) {
-        Err(why)
+        Err(Obstacle::PresentVolumeDeleted(why))
     } else if let Some(lock) = lock_of(view, claim) {
-        Err(format!("the PVC {lock}"))
+        Err(Obstacle::Locked(lock))
     } else if local::confirmed(&volume).is_none()
         || Retention::of(view, &volume) == Retention::Bound
     {
-        Err("it is no former volume".to_owned())
+        Err(Obstacle::NotFormer)
     } else if !is_ready(view, node) {
-        Err(format!("its node {node} is not ready"))
+        Err(Obstacle::NodeNotReady(node.clone()))
     } else {
         Ok(Operation {
             purpose: Purpose::Return,
@@ -214,23 +250,17 @@ fn operation(view: &View, key: &Key, name: &str) -> Result<Operation, String> {
 }
 
 /// Refuses pods that would not end, or not come back.
-fn check_pods(view: &View, group: &[Member]) -> Result<(), String> {
+fn check_pods(view: &View, group: &[Member]) -> Result<(), Obstacle> {
     if let Some(pod) = holders(view, group)
         .iter()
         .find(|it| it.controller().is_none())
     {
-        return Err(format!(
-            "pod {} uses the PVC, and no controller would make it again: delete that pod first",
-            pod.key.name
-        ));
+        return Err(Obstacle::BarePod(pod.key.name.to_string()));
     }
     for pod in users(view, group) {
         if let Some(node) = pod.meta().node.as_deref().filter(|it| !is_ready(view, it)) {
-            let (name, namespace) = (&pod.key().name, &pod.key().namespace);
-            return Err(format!(
-                "pod {name} cannot end while node {node} is not ready. If that machine is off, run `{command}`",
-                command = suggest!("pontoon delete pod {} -n {} --force", name, namespace)
-            ));
+            let (pod, node) = (pod.key().clone(), node.to_owned());
+            return Err(Obstacle::StuckPod { pod, node });
         }
     }
     Ok(())

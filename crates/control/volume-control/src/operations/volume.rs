@@ -143,11 +143,11 @@ pub(super) fn confirm(
 ) -> Result<(), Stop> {
     edit(draft, &operation.volume, |known, volume, now| {
         if !directory.is_empty() {
-            volume["metadata"]["annotations"][local::DIRECTORY] = directory.into();
+            members::annotate(volume, local::DIRECTORY, Some(directory));
         }
         if local::awaits_data(known) {
             let bytes = volume::capacity(known).units().to_string();
-            volume["metadata"]["annotations"][local::BYTES] = bytes.into();
+            members::annotate(volume, local::BYTES, Some(&bytes));
             let policy = operation.source.reclaim_policy.as_str();
             volume["spec"]["persistentVolumeReclaimPolicy"] = policy.into();
             volume["spec"]["claimRef"]["uid"] = operation.claim_uid.as_str().into();
@@ -167,6 +167,7 @@ pub(super) fn take_back(draft: &mut Draft<'_>, operation: &Operation) -> Result<
         members::remove_at(volume, "/metadata/labels", &[local::FOUND]);
         members::remove_at(volume, "/status", &["reason"]);
         members::annotate(volume, USED_BYTES, None);
+        members::annotate(volume, local::MOVED_TO, None);
     })
 }
 
@@ -186,12 +187,13 @@ pub(super) fn keep_former(draft: &mut Draft<'_>, operation: &Operation) -> Resul
                 "lastPhaseTransitionTime": now,
                 "message": format!("its PVC has moved to volume {}; this data is out of date", operation.volume),
             });
+            members::annotate(volume, local::MOVED_TO, Some(&operation.volume));
             if goes {
                 volume["status"]["reason"] = json!(KEPT);
             }
         }),
         (_, Method::InPlace { used }) => edit(draft, name, |_, volume, _| {
-            volume["metadata"]["annotations"][USED_BYTES] = used.to_string().into();
+            members::annotate(volume, USED_BYTES, Some(&used.to_string()));
         }),
         _ => Ok(()),
     }

@@ -18,6 +18,9 @@ pub const USE_OLDER_DATA: &str = "pontoon/use-older-data";
 pub const BYTES: &str = "pontoon/bytes";
 /// The annotation of a volume with its directory on the node.
 pub const DIRECTORY: &str = "pontoon/directory";
+/// The annotation of a move's source, whose data is out of date. It names the copy.
+#[doc(hidden)]
+pub const MOVED_TO: &str = "pontoon/moved-to";
 /// The finalizer that keeps a volume until its node has deleted the data.
 pub const FINALIZER: &str = "pontoon/local-data";
 /// The parameter of a class that, with the value `false`, asks for plain directories.
