@@ -13,7 +13,7 @@ UML := $(TARGET)/uml
 HAS_AMX = $(shell grep -s -m1 -o amx_tile /proc/cpuinfo)
 # A run appends its name to the directory of logs. SLOWDOWN=3 suits a busy machine.
 CHAOS_MIRROR = $(PROGRAMS)/chaos-mirror --kernel $(UML) --slowdown $(or $(SLOWDOWN),1) --out $(TARGET)/chaos/mirror
-SHORT_MIRROR := --seed 1 --kinds power-all-then-secondary,stale-primary,fail-flushes-secondary,kill-mirror-primary,switchover,resync-copying
+SHORT_MIRROR := --seed 1 --kinds power-all-then-secondary,stale-primary,fail-flushes-secondary,kill-mirror-primary,switchover,resync-copying,bad-sector-primary,short-outage
 
 .PHONY: test-long
 test-long:
@@ -161,6 +161,7 @@ chaos-year: needs-build needs-cluster needs-registry $(TESTED)
 chaos-mirror: needs-compiler needs-node needs-guest $(UML)/linux
 	$(CARGO) build $(FEATURES) -p pontoon-chaos-mirror --profile $(PROFILE) --bin chaos-mirror
 	$(CHAOS_MIRROR)/faults $(or $(CHAOS),--faults 300)
+	for data in 200 2000; do $(CHAOS_MIRROR)/data-$$data --seed 1 --data $$data --faults 6 || exit; done
 	$(CHAOS_MIRROR)/frozen-clock --frozen-clock --faults 4
 	for bug in skipped-flush ignored-epoch early-drop; do $(CHAOS_MIRROR)/$$bug --bug $$bug || exit; done
 

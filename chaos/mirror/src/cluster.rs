@@ -2,7 +2,7 @@
 
 use crate::hub::{Hub, State};
 use crate::leader::Policy;
-use crate::limits::{BALLAST_BYTES, NODES, PATIENCE, PROOF_WRITES, VOLUME_BYTES, WRITE_PERIOD};
+use crate::limits::{BALLAST_BYTES, NODES, PATIENCE, PROOF_WRITES, WRITE_PERIOD};
 use crate::machine::Machine;
 use crate::messages::Action;
 use crate::network;
@@ -13,6 +13,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 
 use pontoon_mirror::internal::Timing;
 use std::fs::{self, File};
+use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,6 +23,8 @@ pub struct Cluster {
     pub timing: Timing,
     /// The unflushed writes that all power cuts have undone.
     pub undone_writes: u64,
+    /// The static data beside the ballast.
+    pub data_bytes: u64,
     hub: Arc<Hub>,
     patience: Duration,
 }
@@ -32,7 +35,7 @@ impl Cluster {
         fs::create_dir_all(&options.out)?;
         Setup::write(options)?;
         network::create()?;
-        let source = make_source()?;
+        let source = make_source(options)?;
         let mut machines = Vec::new();
         for node in 0..NODES {
             let machine = Machine::new(node, seed.wrapping_add(node as u64), &options.out)?;
@@ -44,7 +47,9 @@ impl Cluster {
             timing: options.timing(),
             undone_writes: 0,
             hub: Hub::start(State::new(options)?)?,
-            patience: PATIENCE * options.slowdown,
+            data_bytes: options.data_bytes(),
+            // The first start copies the data twice.
+            patience: PATIENCE * options.slowdown + Duration::from_secs(options.data),
         })
     }
 
@@ -174,13 +179,15 @@ impl Cluster {
 }
 
 /// Returns a directory with the files of the first node's disk.
-fn make_source() -> Result<String> {
+fn make_source(options: &Options) -> Result<String> {
     let (files, disk) = (format!("{SCRATCH}/files"), format!("{SCRATCH}/source"));
     records::create(&Path::new(&files).join("data"))?;
     fs::write(format!("{files}/ballast"), Write(0).encode(BALLAST_BYTES))?;
+    let mut data = File::open("/dev/urandom")?.take(options.data_bytes());
+    std::io::copy(&mut data, &mut File::create(format!("{files}/static"))?)?;
     fs::create_dir_all(format!("{disk}/replica"))?;
     let image = format!("{disk}/replica/image");
-    File::create(&image)?.set_len(VOLUME_BYTES)?;
+    File::create(&image)?.set_len(options.volume_bytes())?;
     execute(&format!("{MKFS} -d {files} {image}"))?;
     Ok(disk)
 }

@@ -7,7 +7,7 @@
 
 use crate::limits::DISK_BYTES;
 use crate::network::{DISK_PORT, router};
-use crate::setup::{PROGRAM, command};
+use crate::setup::{PROGRAM, SCRATCH, command};
 use anyhow::{Context as _, Result, bail, ensure};
 use nix::{ioctl_none, ioctl_write_int_bad, request_code_none};
 use std::fs::{self, File};
@@ -33,9 +33,14 @@ const SECTOR_BYTES: i32 = 512;
 
 ioctl_write_int_bad!(set_socket, request_code_none!(0xab, 0));
 ioctl_write_int_bad!(set_block_size, request_code_none!(0xab, 1));
-ioctl_write_int_bad!(set_size, request_code_none!(0xab, 2));
+ioctl_write_int_bad!(set_size_in_blocks, request_code_none!(0xab, 7));
 ioctl_none!(do_it, 0xab, 3);
 ioctl_write_int_bad!(set_flags, request_code_none!(0xab, 10));
+
+/// While this file exists, it has the offset of a sector that cannot be read. A write removes it.
+pub fn bad_sector(node: usize) -> String {
+    format!("{SCRATCH}/bad-sector-{node}")
+}
 
 /// Starts the server for one boot of a node.
 pub fn spawn(node: usize, file: &Path) -> Result<Child> {
@@ -43,12 +48,14 @@ pub fn spawn(node: usize, file: &Path) -> Result<Child> {
     Ok(command(PROGRAM)
         .arg(SUBCOMMAND)
         .arg(file)
+        .arg(bad_sector(node))
         .stdin(listener)
         .spawn()?)
 }
 
 pub fn serve() -> Result<()> {
     let path = std::env::args().nth(2).context("no file")?;
+    let bad_sector = std::env::args().nth(3).context("no file")?;
     let file = File::options().read(true).write(true).open(path)?;
     let (stream, _) = TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?).accept()?;
     stream.set_nodelay(true)?;
@@ -62,10 +69,18 @@ pub fn serve() -> Result<()> {
         let cookie: [u8; 8] = take(requests)?;
         let offset = u64::from_be_bytes(take(requests)?);
         let mut data = vec![0; u32::from_be_bytes(take(requests)?) as usize];
+        let bad = fs::read_to_string(&bad_sector)
+            .ok()
+            .and_then(|it| it.parse().ok());
+        let is_bad = bad.is_some_and(|it| (offset..offset + data.len() as u64).contains(&it));
         let result = match kind {
+            READ if is_bad => Err(io::ErrorKind::InvalidData.into()),
             READ => file.read_exact_at(&mut data, offset),
             WRITE => {
                 requests.read_exact(&mut data)?;
+                if is_bad {
+                    fs::remove_file(&bad_sector)?;
+                }
                 file.write_all_at(&data, offset)
             }
             FLUSH => file.sync_data(),
@@ -93,7 +108,10 @@ pub fn attach(node: usize) -> Result<()> {
     // SAFETY: both descriptors are open, and the calls take no pointers.
     unsafe {
         set_block_size(device.as_raw_fd(), SECTOR_BYTES)?;
-        set_size(device.as_raw_fd(), DISK_BYTES.try_into()?)?;
+        set_size_in_blocks(
+            device.as_raw_fd(),
+            (DISK_BYTES / SECTOR_BYTES as u64).try_into()?,
+        )?;
         set_flags(device.as_raw_fd(), FLAGS)?;
         set_socket(device.as_raw_fd(), stream.as_raw_fd())?;
     }

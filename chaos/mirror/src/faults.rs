@@ -7,10 +7,12 @@ mod operations;
 mod power;
 mod processes;
 mod resyncs;
+mod sectors;
 
 use crate::cluster::Cluster;
 use crate::hub::State;
 use crate::limits::RESYNC_DIVISOR;
+use crate::messages::Action;
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
 use pontoon_replication::internal::Config;
@@ -32,6 +34,7 @@ pub enum Kind {
     OneWayToPrimary,
     StalePrimary,
     NoLeader,
+    ShortOutage,
     PausePrimary,
     PauseSecondary,
     HungMirror,
@@ -41,7 +44,13 @@ pub enum Kind {
     FailWritesSecondary,
     FailFlushesPrimary,
     FailFlushesSecondary,
+    BadSectorPrimary,
+    BadSectorSecondary,
+    BadSectorPowerAll,
+    Signals,
     KillAgent,
+    KillAgentAndPod,
+    KillAgentAndEvict,
     KillMirrorPrimary,
     KillMirrorSecondary,
     KillMirrorAndAgent,
@@ -53,9 +62,7 @@ pub enum Kind {
     Replace,
     Grow,
     Scrub,
-    ResyncComparing,
     ResyncCopying,
-    ResyncVerifying,
     ResyncCommitting,
 }
 
@@ -110,6 +117,7 @@ impl<'a> Fault<'a> {
             Kind::OneWayToPrimary => self.partition(&[(secondary, primary)]),
             Kind::StalePrimary => self.stale_primary(),
             Kind::NoLeader => self.no_leader(),
+            Kind::ShortOutage => self.short_outage(),
             Kind::PausePrimary => self.pause(primary),
             Kind::PauseSecondary => self.pause(secondary),
             Kind::HungMirror => self.hung_mirror(),
@@ -119,7 +127,18 @@ impl<'a> Fault<'a> {
             Kind::FailWritesSecondary => self.fail_writes(secondary),
             Kind::FailFlushesPrimary => self.fail_flushes(primary),
             Kind::FailFlushesSecondary => self.fail_flushes(secondary),
+            Kind::BadSectorPrimary => self.bad_sector_under_pod(),
+            Kind::BadSectorSecondary => self.bad_sector_in_scrub(),
+            Kind::BadSectorPowerAll => self.bad_sector_after_power_cut(either),
+            Kind::Signals => self.signals(),
             Kind::KillAgent => self.kill_agents(),
+            Kind::KillAgentAndPod => self.lose_agent(|it| it.kill(primary, &Action::KillWriter)),
+            Kind::KillAgentAndEvict => self.lose_agent(|it| {
+                let term = it.before.term;
+                it.cluster
+                    .update(|it| it.leader.policy.sealing = Some(term));
+                Ok(())
+            }),
             Kind::KillMirrorPrimary => self.kill_mirror(primary),
             Kind::KillMirrorSecondary => self.kill_mirror(secondary),
             Kind::KillMirrorAndAgent => self.kill_mirror_and_agent(),
@@ -131,9 +150,7 @@ impl<'a> Fault<'a> {
             Kind::Replace => self.replace(either),
             Kind::Grow => self.grow(),
             Kind::Scrub => self.scrub(),
-            Kind::ResyncComparing => self.during_resync(0..=29),
-            Kind::ResyncCopying => self.during_resync(30..=89),
-            Kind::ResyncVerifying => self.during_resync(90..=99),
+            Kind::ResyncCopying => self.during_resync(0..=99),
             Kind::ResyncCommitting => self.during_resync(100..=100),
         }
     }

@@ -4,6 +4,7 @@ pub mod agent;
 mod bench;
 pub mod init;
 mod pod;
+mod signals;
 mod threads;
 pub mod writer;
 

@@ -1,6 +1,5 @@
 //! Stands in for Raft and placement. The decisions are those of the product.
 
-use crate::limits::VOLUME_BYTES;
 use crate::setup::NAMES;
 use pontoon_replication::internal::{Config, Decision, Epoch, Goal, Nodes, Record, Report, Wait};
 
@@ -22,13 +21,15 @@ pub struct Policy {
     pub preferred: Option<usize>,
     /// The term that should stop cleanly.
     pub stopping: Option<Epoch>,
+    /// The term that should end without its primary's help.
+    pub sealing: Option<Epoch>,
     pub promotes_nobody: bool,
     /// A change that makes this node current is not committed.
     pub held: Option<usize>,
 }
 
 impl Leader {
-    pub fn new(copies: u8) -> Self {
+    pub fn new(copies: u8, bytes: u64) -> Self {
         Self {
             record: Record::new(Config::first(NAMES[0], copies, Epoch(1))),
             wait: None,
@@ -37,7 +38,7 @@ impl Leader {
                 .take(copies.into())
                 .map(str::to_owned)
                 .collect(),
-            bytes: VOLUME_BYTES,
+            bytes,
             policy: Policy::default(),
             revision: 1,
         }
@@ -80,6 +81,7 @@ impl Leader {
             replicas: self.replicas.clone(),
             candidates,
             should_stop: self.policy.stopping == Some(config.term),
+            should_seal: self.policy.sealing == Some(config.term),
         }
     }
 }

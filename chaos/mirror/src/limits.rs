@@ -13,7 +13,7 @@ pub const BALLAST_BYTES: usize = 12 << 20;
 /// One growth. Hundreds fit on a disk.
 pub const GROWTH_BYTES: u64 = 2 << 20;
 /// A node's disk, which is a sparse file.
-pub const DISK_BYTES: u64 = 1 << 30;
+pub const DISK_BYTES: u64 = 4 << 30;
 /// A returning replica may get the volume's size divided by this.
 pub const RESYNC_DIVISOR: u64 = 4;
 
@@ -45,6 +45,10 @@ pub const PATIENCE: Duration = Duration::from_secs(120);
 pub const WRITE_PERIOD: Duration = Duration::from_millis(100);
 /// Long enough for the campaign to notice a flush, and to cut the power in it.
 pub const SLOW_FLUSH: Duration = Duration::from_millis(200);
+/// Between two signals to a program that syncs, as from a profiler.
+pub const SIGNAL_PERIOD: Duration = Duration::from_millis(10);
+/// How often three such programs write their files.
+pub const SIGNAL_ROUNDS: usize = 5;
 /// Between two polls of a mirror process.
 pub const POLL_PERIOD: Duration = Duration::from_millis(150);
 /// The same during a resync, whose stages are short.

@@ -50,6 +50,18 @@ impl Machine {
         self.disk.wishes()
     }
 
+    /// Makes the sector at this offset of its disk unreadable.
+    pub fn spoil(&self, offset: u64) -> Result<()> {
+        Ok(std::fs::write(
+            drive::bad_sector(self.node),
+            offset.to_string(),
+        )?)
+    }
+
+    pub fn has_bad_sector(&self) -> bool {
+        Path::new(&drive::bad_sector(self.node)).exists()
+    }
+
     pub fn boot(&mut self, boot: u64) -> Result<()> {
         let node = self.node;
         writeln!(self.console, "==== boot {boot}")?;
@@ -103,8 +115,9 @@ impl Machine {
         let file = self.file();
         File::create(&file)?.set_len(DISK_BYTES)?;
         let contents = contents.map(|it| format!("-d {it}")).unwrap_or_default();
+        // Linux 6.1 mounts no journal whose last commit block is torn and has a checksum.
         execute(&format!(
-            "mkfs.ext4 -qF -m 0 -N 256 -J size=4 {contents} {file}"
+            "mkfs.ext4 -qF -m 0 -N 256 -O ^metadata_csum -J size=4 {contents} {file}"
         ))
         .map(drop)
     }

@@ -37,6 +37,12 @@ pub enum Action {
     KillAgent,
     /// Returns the number of killed processes.
     KillMirror,
+    /// Returns the number of killed processes.
+    KillWriter,
+    /// Reads the volume's static file past all caches, checks it, and returns its size.
+    ReadBallast,
+    /// Stops, continues and kills programs while they sync. Returns the number of signals.
+    SignalWriters,
     /// Stops the main thread of the mirror process, and no other.
     HangMirror,
     ResumeMirror,
@@ -54,6 +60,8 @@ pub enum Action {
     FillMemory,
     /// Frees the disk and the memory.
     Release,
+    /// Returns how many bytes the disk has read since the boot.
+    CountDiskReads,
     /// Returns how many errors the disk's file system has had.
     CountDiskErrors,
     /// Returns how many pages the kernel has reclaimed.

@@ -1,7 +1,7 @@
 //! The command line.
 
 use crate::faults::Kind;
-use crate::limits::{FROZEN_LEASE, TIMING};
+use crate::limits::{FROZEN_LEASE, TIMING, VOLUME_BYTES};
 use clap::{Parser, ValueEnum};
 use pontoon_mirror::internal::Timing;
 use serde::{Deserialize, Serialize};
@@ -22,6 +22,9 @@ pub struct Options {
     /// The number of replicas
     #[arg(long, default_value_t = 3, default_value_if("bench", "true", "2"), value_parser = clap::value_parser!(u8).range(2..=3))]
     pub copies: u8,
+    /// Adds so many MB of static data. After a power cut, the disks must read less than that
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=3000))]
+    pub data: u64,
     /// Builds a bug in. The run succeeds only if the checker finds a safety violation
     #[arg(long)]
     pub bug: Option<SeededBug>,
@@ -58,6 +61,15 @@ impl Options {
         self.frozen_clock || self.bug.is_some_and(|it| it != SeededBug::SkippedFlush)
     }
 
+    pub const fn data_bytes(&self) -> u64 {
+        self.data * 1_000_000
+    }
+
+    /// The file system needs space of its own.
+    pub const fn volume_bytes(&self) -> u64 {
+        VOLUME_BYTES + (self.data_bytes() * 9 / 8).next_multiple_of(1 << 20)
+    }
+
     pub fn timing(&self) -> Timing {
         if self.bench {
             return Timing::PRODUCTION;
@@ -70,7 +82,10 @@ impl Options {
                 false => TIMING.lease * self.slowdown,
             },
             expiry: TIMING.expiry * self.slowdown,
-            scrub: TIMING.scrub * self.slowdown,
+            scrub: match self.data {
+                0 => TIMING.scrub * self.slowdown,
+                _ => Timing::PRODUCTION.scrub,
+            },
         }
     }
 
@@ -79,6 +94,8 @@ impl Options {
             self.kinds.clone()
         } else if self.is_clock_frozen() {
             vec![Kind::StalePrimary]
+        } else if self.data > 0 {
+            vec![Kind::PowerPrimary, Kind::PowerAll]
         } else if self.bug.is_some() {
             vec![Kind::PowerAllThenSecondary]
         } else {

@@ -128,6 +128,12 @@ fn a_shared_disk_and_the_deletion_of_a_bound_volume_or_its_node_get_warnings() {
         &disk("second"),
         "first has /dev/absent of node one too",
     );
+    let inside = disk("third").replace("/dev/absent", "/dev/absent/part");
+    warns("apply -f -", &inside, "first has /dev/absent/part of node");
+    let replicated = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: x}, spec: {
+        storageClassName: pontoon-replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+    let line = "apply -f - --dry-run=server";
+    warns(line, replicated, "a replicated volume needs two nodes");
 
     servers.submit(DATABASE);
     servers.until_prints("logs db-0", "1 starts");

@@ -1,6 +1,7 @@
 //! Partitions between nodes, and between nodes and the leader.
 
 use super::{Fault, require};
+use crate::hub::State;
 use crate::network;
 use crate::setup::NAMES;
 use anyhow::Result;
@@ -58,6 +59,22 @@ impl Fault<'_> {
             NAMES[self.primary],
             self.rejoin()?
         ))
+    }
+
+    /// All are cut off for most of the lease. TCP alone would be silent until that is over.
+    pub(super) fn short_outage(&mut self) -> Result<String> {
+        for &node in &self.replicas {
+            self.cluster
+                .update(|it| it.nodes[node].is_cut_from_leader = true);
+        }
+        self.cluster.isolate(self.primary)?;
+        self.cluster.hold(2 * self.cluster.timing.silence)?;
+        let lost = reconnect()?;
+        self.cluster.wait_for_writes()?;
+        self.expect_same_term()?;
+        let resynced = self.cluster.read(State::resynced_bytes);
+        require(resynced == self.resynced_before, "a replica was dropped")?;
+        Ok(format!("{lost}, and no replica dropped"))
     }
 
     pub(super) fn no_leader(&mut self) -> Result<String> {

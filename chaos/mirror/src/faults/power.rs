@@ -3,18 +3,20 @@
 use super::{Fault, require};
 use crate::hub::State;
 use crate::limits::{BALLAST_BYTES, NODES, OLDER_DISK_CHECKPOINTS, SLOW_FLUSH};
+use crate::messages::Action;
 use crate::setup::{NAMES, SCRATCH};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use rand::RngExt as _;
 
 impl Fault<'_> {
     pub(super) fn power_one(&mut self, node: usize) -> Result<String> {
+        let before = self.disk_reads(Some(node))?;
         let undone = self.cut_power_in_flush(&[node])?;
         self.wait_for_drop(node)?;
         Ok(format!(
             "{} dropped, {undone} disk writes undone, {}",
             NAMES[node],
-            self.rejoin()?
+            self.rejoin_reading(before)?
         ))
     }
 
@@ -32,8 +34,24 @@ impl Fault<'_> {
         let (old, new) = (NAMES[self.primary], NAMES[next]);
         Ok(format!(
             "{new} follows {old}, {undone} disk writes undone, {}",
-            self.rejoin()?
+            self.rejoin_reading(0)?
         ))
+    }
+
+    /// What the disks have read since their boots.
+    fn disk_reads(&self, except: Option<usize>) -> Result<u64> {
+        let nodes = self.replicas.iter().filter(|it| Some(**it) != except);
+        nodes
+            .map(|it| self.cluster.act(*it, &Action::CountDiskReads))
+            .sum()
+    }
+
+    /// Checks too that the repair has left the static data alone.
+    fn rejoin_reading(&mut self, before: u64) -> Result<String> {
+        let evidence = self.rejoin()?;
+        let (read, data) = (self.disk_reads(None)? - before, self.cluster.data_bytes);
+        ensure!(data == 0 || read < data, "the disks have read {read} bytes");
+        Ok(format!("{evidence}, {} MB read", read / 1_000_000))
     }
 
     /// The nodes in `cut` lose power, and `node` returns from a snapshot. Placement prefers it.

@@ -57,6 +57,25 @@ impl Fault<'_> {
         Ok(format!("{writes} writes without any agent"))
     }
 
+    /// The primary has no agent, and then `cause` leaves it no reason to stay.
+    pub(super) fn lose_agent(&mut self, cause: impl FnOnce(&Self) -> Result<()>) -> Result<String> {
+        let node = self.primary;
+        self.kill(node, &Action::KillAgent)?;
+        let dropped = cause(self).and_then(|()| self.wait_for_drop(node));
+        self.cluster.act(node, &Action::StartAgent)?;
+        dropped?;
+        Ok(format!("{} dropped, {}", NAMES[node], self.rejoin()?))
+    }
+
+    pub(super) fn signals(&mut self) -> Result<String> {
+        let errors = self.cluster.read(|it| it.io_errors);
+        let signals = self.cluster.act(self.primary, &Action::SignalWriters)?;
+        self.expect_same_term()?;
+        let errors_after = self.cluster.read(|it| it.io_errors);
+        ensure!(errors == errors_after, "the writer got an IO error");
+        Ok(format!("{signals} signals to programs that sync"))
+    }
+
     pub(super) fn kill_mirror(&mut self, node: usize) -> Result<String> {
         let old = self
             .cluster

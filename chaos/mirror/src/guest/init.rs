@@ -1,10 +1,13 @@
 //! Process 1 of a guest. It sets the machine up, and injects the faults that come from inside.
 
-use super::{AGENT, DISK, ROOT, VOLUME, bench, connect, kill_role, node, threads};
+use super::{AGENT, DISK, ROOT, VOLUME, WRITER, bench, connect, kill_role, node, signals, threads};
 use crate::drive::{self, DEVICE};
-use crate::limits::{DISK_BYTES, KERNEL_RESERVE_BYTES, POLL_PERIOD, SPARE_MEMORY_BYTES};
+use crate::limits::{
+    BALLAST_BYTES, DISK_BYTES, KERNEL_RESERVE_BYTES, POLL_PERIOD, SPARE_MEMORY_BYTES,
+};
 use crate::messages::{Action, ActionResult, Role, send};
 use crate::network::{address, router};
+use crate::records::Write;
 use crate::setup::{KERNEL, PROGRAM, command, execute, mount_new};
 use anyhow::{Context as _, Result, ensure};
 use nix::errno::Errno;
@@ -90,6 +93,14 @@ fn perform(action: Action) -> Result<u64> {
         Action::StartAgent => Ok(command(PROGRAM).arg(AGENT).spawn()?.id().into()),
         Action::KillAgent => kill_role(AGENT),
         Action::KillMirror => kill_role(SUBCOMMAND),
+        Action::KillWriter => kill_role(WRITER),
+        Action::ReadBallast => {
+            fs::write("/proc/sys/vm/drop_caches", "1")?;
+            let ballast = fs::read(format!("{VOLUME}/ballast"))?;
+            ensure!(ballast == Write(0).encode(BALLAST_BYTES), "it has changed");
+            Ok(ballast.len() as u64)
+        }
+        Action::SignalWriters => signals::disturb_writers(),
         Action::HangMirror => threads::set_main_stopped(true).map(|()| 0),
         Action::ResumeMirror => threads::set_main_stopped(false).map(|()| 0),
         Action::Freeze => execute(&format!("fsfreeze --freeze {VOLUME}")).map(|_| 0),
@@ -119,6 +130,11 @@ fn perform(action: Action) -> Result<u64> {
             let probe = File::create(DISK_FILLER).and_then(|it| it.sync_all());
             let errors = fs::read_to_string(format!("/sys/fs/ext4/{DEVICE}/errors_count"))?;
             Ok(errors.trim().parse::<u64>()? + u64::from(probe.is_err()))
+        }
+        Action::CountDiskReads => {
+            let counters = fs::read_to_string(format!("/sys/block/{DEVICE}/stat"))?;
+            let sectors = counters.split_whitespace().nth(2).context("no counter")?;
+            Ok(512 * sectors.parse::<u64>()?)
         }
         Action::CountReclaimed => counter("/proc/vmstat", "pgsteal_file"),
         Action::StartDrbd { peer } => bench::start_drbd(peer).map(|()| 0),

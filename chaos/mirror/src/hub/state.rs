@@ -60,7 +60,7 @@ struct Connection {
 impl State {
     pub fn new(options: &Options) -> Result<Self> {
         Ok(Self {
-            leader: Leader::new(options.copies),
+            leader: Leader::new(options.copies, options.volume_bytes()),
             checker: Checker::default(),
             nodes: Default::default(),
             violation: None,

@@ -99,6 +99,9 @@ pub struct Summary {
 pub struct ReplicaSummary {
     /// Whether it has every acknowledged write.
     pub is_current: bool,
+    /// Whether it is new or a resync has begun, so that its file system may be damaged.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_inconsistent: bool,
     /// How far its resync has come, in percent.
     pub resync: Option<u8>,
     /// What is wrong with it, for people.

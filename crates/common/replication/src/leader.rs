@@ -28,6 +28,8 @@ pub struct Goal {
     pub candidates: Vec<Node>,
     /// Whether the primary should stop, once the volume is unmounted.
     pub should_stop: bool,
+    /// Whether to end the term without the primary's help. Its lease then ends its pods.
+    pub should_seal: bool,
 }
 
 /// The next step for a volume.
@@ -62,11 +64,10 @@ pub enum ForceError {
     /// It has no report.
     #[error("it has not reported a replica")]
     Unknown,
-    /// Its image is unusable.
-    #[error("its replica is in the middle of a resync, and holds no usable file system")]
-    Inconsistent,
     /// The primary may live.
-    #[error("it has heard the primary in the last seconds")]
+    #[error(
+        "it has heard the primary in the last seconds, so a switchover can take the volume there without a loss"
+    )]
     PrimaryAlive,
 }
 
@@ -125,15 +126,13 @@ impl Record {
     }
 
     /// Promotes a replica on an operator's word that the others are lost. Acknowledged writes that
-    /// it lacks are lost too. For a primary that still serves, it only ends [`Wait::Verification`].
+    /// it lacks are lost too, and in the middle of a resync its file system may be damaged.
+    /// For a primary that still serves, it only ends [`Wait::Verification`].
     ///
     /// # Errors
     /// See [`ForceError`].
     pub fn force(&self, node: &str, fresh: Epoch) -> Result<Self, ForceError> {
         let report = self.reports.get(node).ok_or(ForceError::Unknown)?;
-        if report.state.condition == Condition::Inconsistent {
-            return Err(ForceError::Inconsistent);
-        }
         let serves = node == self.config.primary && matches!(report.activity, Activity::Primary(_));
         if serves && !self.is_verified && self.newer_config().is_none() {
             return Ok(self.with(Config {
@@ -213,7 +212,7 @@ impl Record {
     fn maintain(&self, goal: &Goal) -> Result<Config, Wait> {
         let mut config = self.config.clone();
         let has_expired = self.answers().any(|it| it.activity == Activity::Expired);
-        if has_expired || self.has_primary_stopped() {
+        if has_expired || goal.should_seal || self.has_primary_stopped() {
             config.phase = Phase::Sealed;
             return Ok(config);
         }

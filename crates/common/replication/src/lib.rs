@@ -7,6 +7,7 @@
 //! - if one disk is rolled back and another replica is current, every primary has the writes that
 //!   were acknowledged before the last finished checkpoint began. Later ones can be lost. For the
 //!   only current replica, just the floor and the reports that have arrived reveal a rollback;
+//! - with three replicas, one fault and its repair leave a crash-consistent image beside the primary's;
 //! - one restore of the cluster loses no write, as long as the disks remember their configs.
 #![cfg_attr(
     not(test),
@@ -32,6 +33,6 @@ pub mod internal {
     pub use crate::leader::{Decision, ForceError, Goal, Record, Wait};
     pub use crate::primary::{Deposed, Membership};
     pub use crate::progress::{Progress, Scrub};
-    pub use crate::replica::{Admission, Condition, Hello, Refusal, ReplicaState};
+    pub use crate::replica::{Admission, Condition, Hello, Intent, Refusal, ReplicaState};
     pub use crate::report::{Activity, Proposal, Report};
 }

@@ -22,7 +22,7 @@ pub enum Condition {
     Clean,
     /// It may have later writes, in order. It is crash-consistent.
     Open,
-    /// It is new, or a resync has begun. It holds no usable file system.
+    /// It is new, or a resync has begun. Its file system may be damaged.
     Inconsistent,
 }
 
@@ -37,6 +37,21 @@ pub struct Hello {
     pub baseline: Option<Position>,
     /// Whether it has taken no write and begun no checkpoint in its term.
     pub is_pristine: bool,
+    /// Its image before the term, if it knows every write of the term that this replica may lack.
+    #[serde(default)]
+    pub former: Option<Intent>,
+    /// Whether it takes this replica for current. Then no resync begins, whatever the replica knows.
+    #[serde(default)]
+    pub is_required: bool,
+}
+
+/// What the write-intent bitmap of a crash-consistent image promises.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Intent {
+    /// The last checkpoint of the image.
+    pub position: Position,
+    /// The bitmap has each write to the image that was not acknowledged before this checkpoint began.
+    pub since: Position,
 }
 
 /// What an admitted replica needs.
@@ -46,6 +61,11 @@ pub enum Admission {
     InSync,
     /// The writes since the baseline.
     Incremental,
+    /// What the bitmaps of both name, before the term's first write. The images differ only in writes
+    /// that no flush has covered, so any mix of them is crash-consistent, and the replica stays current.
+    Reconcile,
+    /// What the bitmaps of both name, and the writes of the term.
+    Bitmap,
     /// All that a comparison of the images finds.
     Compare,
 }
@@ -62,6 +82,15 @@ pub enum Refusal {
     /// The primary has an older disk.
     #[error("it has newer data than the primary")]
     Ahead,
+}
+
+impl Intent {
+    /// Whether two images are equal outside their bitmaps.
+    fn meets(self, other: Self) -> bool {
+        let since = self.since.max(other.since);
+        let all = [self.position, self.since, other.position, other.since];
+        all.iter().all(|it| it.term == since.term) && since <= self.position.min(other.position)
+    }
 }
 
 impl ReplicaState {
@@ -116,6 +145,7 @@ impl ReplicaState {
 
     /// Answers the hello that the replica on `node` got from `caller`. A process must admit
     /// nobody before it has had the leader's config: that of an older disk names a deposed primary.
+    /// `since` is that of its write-intent bitmap.
     ///
     /// # Errors
     /// The image must stay as it is.
@@ -124,6 +154,7 @@ impl ReplicaState {
         node: &str,
         caller: &str,
         hello: &Hello,
+        since: Option<Position>,
     ) -> Result<(Self, Admission), Refusal> {
         let term = hello.position.term;
         let config = self.config.as_ref();
@@ -138,16 +169,53 @@ impl ReplicaState {
         if has_clean_baseline && hello.is_pristine {
             return Ok((self.at(hello.position, Condition::Open), Admission::InSync));
         }
-        if config.current.contains(node) {
-            return Err(Refusal::StillCurrent);
+        let own = self.intent(since);
+        let former = hello
+            .former
+            .filter(|it| own.is_some_and(|own| own.meets(*it)));
+        let is_current = config.current.contains(node);
+        if is_current || hello.is_required {
+            let is_level = |former: Intent| {
+                let (own, other) = (self.position, former.position);
+                own >= config.floor && !own.is_outdated_by(other) && !other.is_outdated_by(own)
+            };
+            return (is_current
+                && hello.is_required
+                && hello.is_pristine
+                && former.is_some_and(is_level))
+            .then(|| {
+                (
+                    self.at(self.position, Condition::Open),
+                    Admission::Reconcile,
+                )
+            })
+            .ok_or(Refusal::StillCurrent);
         }
         let is_past = |baseline: Position| baseline.term == term && baseline <= self.position;
         let admission = if has_clean_baseline || hello.baseline.is_some_and(is_past) {
             Admission::Incremental
+        } else if former.is_some() {
+            Admission::Bitmap
         } else {
             Admission::Compare
         };
         Ok((self.at(self.position, Condition::Inconsistent), admission))
+    }
+
+    /// Whether an admission shows that no older disk has taken the place of this one. So it can
+    /// succeed a primary whose disk fails in the reconciliation.
+    #[must_use]
+    pub fn is_vouched_for(&self, hello: &Hello, admission: Admission) -> bool {
+        let is_level = hello.former.is_some_and(|it| it.position <= self.position);
+        admission == Admission::InSync || (admission == Admission::Reconcile && is_level)
+    }
+
+    /// What a write-intent bitmap with this `since` promises of the image.
+    #[must_use]
+    pub fn intent(&self, since: Option<Position>) -> Option<Intent> {
+        let position = self.position;
+        let since = since.filter(|_| self.condition != Condition::Inconsistent)?;
+        Some(Intent { position, since })
     }
 
     /// Records a checkpoint. The image must be synced first.

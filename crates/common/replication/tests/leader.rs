@@ -62,6 +62,7 @@ fn decide(record: &Record) -> Decision {
         replicas: nodes("abc"),
         candidates: nodes("abc").into_iter().collect(),
         should_stop: false,
+        should_seal: false,
     };
     record.decide(&goal, FRESH)
 }
@@ -179,13 +180,17 @@ fn force_makes_an_outdated_replica_the_only_current_one() {
 }
 
 #[test]
-fn force_needs_a_usable_image_and_a_dead_primary() {
+fn force_needs_a_dead_primary_and_takes_any_image() {
     let mut record = healthy();
     report(&mut record, "c").state.condition = Condition::Inconsistent;
     assert_eq!(record.force("a", FRESH), Err(ForceError::PrimaryAlive));
     assert_eq!(record.force("b", FRESH), Err(ForceError::PrimaryAlive));
-    assert_eq!(record.force("c", FRESH), Err(ForceError::Inconsistent));
+    assert_eq!(record.force("c", FRESH), Err(ForceError::PrimaryAlive));
     assert_eq!(record.force("d", FRESH), Err(ForceError::Unknown));
+    report(&mut record, "c").activity = Expired;
+    let config = record.force("c", FRESH).expect("it is the last").config;
+    let state = record.reports["c"].state.accept(&config).expect("newer");
+    assert!(state.begin("c", Incarnation(u64::MAX)).is_some());
 }
 
 #[test]
@@ -197,4 +202,14 @@ fn a_record_survives_json() {
     }));
     let json = serde_json::to_string(&record).expect("it serializes");
     assert_eq!(serde_json::from_str(&json).ok(), Some(record));
+}
+
+#[test]
+fn a_hello_of_the_last_release_allows_a_resync() {
+    let json = r#"{"position":{"term":2,"sequence":9},"baseline":null,"isPristine":false}"#;
+    let hello: Hello = serde_json::from_str(json).expect("it is a hello");
+    let mut state = healthy().reports["b"].state.clone();
+    state.config.as_mut().expect("it has one").current = nodes("a");
+    let admitted = state.admit("b", "a", &hello, Some(position(7)));
+    assert_eq!(admitted.map(|it| it.1), Ok(Admission::Compare));
 }

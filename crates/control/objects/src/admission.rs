@@ -35,6 +35,7 @@ mod pod_resize;
 pub(crate) mod pod_security;
 mod pod_view;
 mod pods;
+mod replicated;
 mod runtimes;
 mod scratch;
 mod shared_networks;
@@ -114,6 +115,7 @@ const VALIDATIONS: &[Validation] = &[
     host_image::validate,
     pod_resize::validate,
     local_data::validate,
+    replicated::validate,
     // These only warn.
     network_policies::validate,
     node_paths::validate,

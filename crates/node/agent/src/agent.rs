@@ -134,6 +134,7 @@ impl Agent {
     pub async fn end_pods(&self, grace: Duration) {
         self.pods.shut_down(grace).await;
         self.storage.stop_replicas().await;
+        self.storage.await_replica_drops().await;
     }
 
     /// Ends the agent and nothing else: everything on the node goes on, and the next agent finds

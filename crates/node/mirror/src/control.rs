@@ -51,6 +51,8 @@ pub struct Status {
     pub resynced_bytes: u64,
     /// Why the last term on this node ended by force, for people.
     pub fenced: Option<String>,
+    /// Why a user of the volume may have survived its last kill.
+    pub fence_error: Option<String>,
 }
 
 /// The block device of a volume.

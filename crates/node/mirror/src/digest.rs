@@ -1,6 +1,6 @@
 //! The digests by which two images are compared. A tenant chooses the data, so they are SHA-256.
 
-use crate::image::Image;
+use crate::image::{Image, is_unreadable};
 use crate::limits::CHUNK_BYTES;
 use bytes::Bytes;
 use ring::digest::{Digest, SHA256, SHA256_OUTPUT_LEN, digest};
@@ -8,6 +8,8 @@ use std::io;
 use std::sync::{Arc, LazyLock};
 
 pub(crate) const DIGEST_BYTES: usize = SHA256_OUTPUT_LEN;
+/// Stands for the digest of a chunk with a bad sector.
+pub(crate) const UNREADABLE: [u8; DIGEST_BYTES] = [0; DIGEST_BYTES];
 
 static OF_ZEROS: LazyLock<Digest> =
     LazyLock::new(|| digest(&SHA256, &vec![0; CHUNK_BYTES as usize]));
@@ -19,15 +21,14 @@ pub(crate) async fn digests(image: Arc<Image>, offset: u64, length: u32) -> io::
         let (mut all, mut buffer) = (Vec::new(), Vec::new());
         for start in (offset..end).step_by(CHUNK_BYTES as usize) {
             let length = CHUNK_BYTES.min(end - start);
-            let one = if length == CHUNK_BYTES && image.is_hole(start, length)? {
-                *OF_ZEROS
-            } else {
-                digest(
-                    &SHA256,
-                    image.read_direct(start, length as usize, &mut buffer)?,
-                )
-            };
-            all.extend_from_slice(one.as_ref());
+            if length == CHUNK_BYTES && image.is_hole(start, length)? {
+                all.extend(OF_ZEROS.as_ref());
+                continue;
+            }
+            match image.read_direct(start, length as usize, &mut buffer) {
+                Err(error) if is_unreadable(&error) => all.extend(UNREADABLE),
+                data => all.extend(digest(&SHA256, data?).as_ref()),
+            }
         }
         Ok(all.into())
     })

@@ -1,21 +1,24 @@
 //! The thread that owns a replica's files. Writes and changes of state share its one queue, so no
 //! write of an old term follows the config that ends that term.
 
-use crate::image::Image;
-use crate::limits::{DISK_JOBS_COUNT, UNSYNCED_BYTES};
+use crate::bitmap::Bitmap;
+use crate::image::{Image, Padding};
+use crate::limits::{BLOCK_BYTES, DISK_JOBS_COUNT, UNSYNCED_BYTES};
 use crate::seeded::Bug;
 use crate::shared::{Session, Shared, TermStatus};
+use crate::slots::SlotFile;
 use crate::state_file::StateFile;
-use crate::transport::{Greeting, Rejection};
+use crate::transport::{Greeting, Rejection, Ticket, Welcome};
 use crate::wire::{Answer, Request};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pontoon_replication::internal::{
-    Admission, Condition, Config, Epoch, Incarnation, Position, Refusal, ReplicaState, Scrub,
+    Admission, Condition, Config, Epoch, Incarnation, Intent, Node, Position, Refusal,
+    ReplicaState, Scrub,
 };
 use std::io;
 use std::os::unix::fs::FileExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::time::Instant;
 use tokio::sync::oneshot;
@@ -31,7 +34,10 @@ pub(crate) struct Disk {
 pub(crate) struct Files {
     shared: Arc<Mutex<Shared>>,
     image: Arc<Image>,
+    directory: PathBuf,
     file: StateFile,
+    /// A full disk may have none.
+    bitmap: Option<SlotFile<Bitmap>>,
     unsynced_bytes: u64,
 }
 
@@ -41,6 +47,10 @@ pub(crate) struct Promotion {
     pub(crate) position: Position,
     /// The position before, if the image was clean.
     pub(crate) clean: Option<Position>,
+    /// The image before, with its write-intent bitmap.
+    pub(crate) former: Option<(Intent, Bitmap)>,
+    /// The primary of the last term that this replica knows.
+    pub(crate) predecessor: Option<Node>,
 }
 
 impl Disk {
@@ -51,22 +61,31 @@ impl Disk {
         );
         let shared = Arc::new(Mutex::new(Shared {
             node: node.to_owned(),
-            incarnation,
             state: file.contents().state.clone(),
             scrub: file.contents().scrub,
-            bytes: image.bytes()?,
+            bytes: image.bytes(file.contents().padding)?,
             is_continuous: false,
             term: Some(TermStatus::default()),
             session: 0,
+            ticket: Ticket {
+                incarnation,
+                faults: 0,
+                admissions: 0,
+            },
+            attempt: 0,
+            polled: Instant::now(),
             heard: Instant::now(),
             busy_since: None,
             fault: None,
             fenced: None,
+            fence_error: None,
         }));
         let mut files = Files {
             shared: shared.clone(),
             image: image.clone(),
+            directory: directory.to_owned(),
             file,
+            bitmap: SlotFile::open(directory).ok(),
             unsynced_bytes: 0,
         };
         let (jobs, queue) = mpsc::sync_channel::<Job>(DISK_JOBS_COUNT);
@@ -131,7 +150,7 @@ impl Files {
         self.image.cached.sync_data()
     }
 
-    fn require_health(&self) -> io::Result<()> {
+    pub(crate) fn require_health(&self) -> io::Result<()> {
         match self.shared.lock().fault {
             Some(_) => Err(io::Error::other("an earlier request has failed")),
             None => Ok(()),
@@ -140,7 +159,7 @@ impl Files {
 
     /// Notices a larger image. The size counts only when it is durable.
     pub(crate) fn measure(&mut self) -> io::Result<()> {
-        let bytes = self.image.bytes()?;
+        let bytes = self.image.bytes(self.file.contents().padding)?;
         if bytes != self.shared.lock().bytes {
             self.sync()?;
             self.shared.lock().bytes = bytes;
@@ -148,10 +167,60 @@ impl Files {
         Ok(())
     }
 
-    /// Ends the fault, if the disk takes a write and a sync.
+    /// Ends the fault, if the disk takes a write and a sync. The whole image is compared afterwards.
     pub(crate) fn probe(&mut self) -> io::Result<()> {
         self.image.sync_and_evict()?;
-        self.store(self.state().clone(), |it| it.fault = None)
+        self.file.update(|it| it.has_bitmap = false)?;
+        self.shared.lock().fault = None;
+        Ok(())
+    }
+
+    fn bitmap(&self) -> Option<&Bitmap> {
+        let file = self.bitmap.as_ref();
+        Some(file.filter(|_| self.file.contents().has_bitmap)?.contents())
+    }
+
+    /// If the disk has no space for its file, the replica goes without one.
+    pub(crate) fn store_bitmap(&mut self, bitmap: Bitmap) -> io::Result<()> {
+        match &mut self.bitmap {
+            Some(file) => file.update(|it| *it = bitmap)?,
+            None => {
+                let created = SlotFile::create(&self.directory, bitmap);
+                self.bitmap = created.and_then(|()| SlotFile::open(&self.directory)).ok();
+            }
+        }
+        let has_bitmap = self.bitmap.is_some();
+        if has_bitmap != self.file.contents().has_bitmap {
+            self.file.update(|it| it.has_bitmap = has_bitmap)?;
+        }
+        Ok(())
+    }
+
+    /// Gives md a place for its bitmap, unless the disk is full. No array may use the last one.
+    pub(crate) fn pad(&mut self) -> io::Result<Option<Padding>> {
+        self.clear_padding()?;
+        self.measure()?;
+        let (start, is_used) = (self.shared.lock().bytes, false);
+        let mut padding = Padding { start, is_used };
+        self.file.update(|it| it.padding = Some(padding))?;
+        if self.image.pad(padding).is_err() {
+            return Ok(None);
+        }
+        padding.is_used = true;
+        self.file.update(|it| it.padding = Some(padding))?;
+        Ok(Some(padding))
+    }
+
+    /// Call it before the image is used without the array that had the padding.
+    fn clear_padding(&mut self) -> io::Result<()> {
+        let Some(mut padding) = self.file.contents().padding.filter(|it| it.is_used) else {
+            return Ok(());
+        };
+        self.image
+            .write_direct(padding.bitmap(), &[0; BLOCK_BYTES])?;
+        self.sync()?;
+        padding.is_used = false;
+        self.file.update(|it| it.padding = Some(padding))
     }
 
     /// Takes a config. A term begins with its first config or never, so `Stopped` is final.
@@ -170,7 +239,7 @@ impl Files {
         let begun = {
             let shared = self.shared.lock();
             let is_fit = shared.fault.is_none() && shared.term.is_none();
-            next.begin(&shared.node, shared.incarnation)
+            next.begin(&shared.node, shared.ticket.incarnation)
                 .filter(|_| is_fit)
         };
         let Some(begun) = begun else {
@@ -183,6 +252,9 @@ impl Files {
             begun.position,
             (next.condition == Condition::Clean).then_some(next.position),
         );
+        let bitmap = self.bitmap().cloned();
+        let former = next.intent(bitmap.as_ref().map(|it| it.since)).zip(bitmap);
+        let predecessor = self.state().config.as_ref().map(|it| it.primary.clone());
         self.store(begun, |shared| {
             shared.term = Some(TermStatus::default());
             shared.is_continuous = true;
@@ -190,6 +262,8 @@ impl Files {
                 config,
                 position,
                 clean,
+                former,
+                predecessor,
             })
         })
     }
@@ -200,7 +274,7 @@ impl Files {
         caller: &str,
         greeting: &Greeting,
         confirmed: Option<Epoch>,
-    ) -> io::Result<Result<(Session, Admission), Rejection>> {
+    ) -> io::Result<Result<(Session, Welcome), Rejection>> {
         if confirmed.is_none() || self.state().config.as_ref().map(|it| it.epoch) < confirmed {
             return Ok(Err(Refusal::WrongTerm.into()));
         }
@@ -208,16 +282,41 @@ impl Files {
             Ok(admitted) => admitted,
             Err(rejection) => return Ok(Err(rejection)),
         };
+        self.clear_padding()?;
+        let bitmap = match admission {
+            Admission::Reconcile | Admission::Bitmap => self.join_bitmap(greeting)?,
+            _ => None,
+        };
+        let is_vouched_for = self.state().is_vouched_for(&greeting.hello, admission);
         self.store(next, |shared| {
-            shared.session += 1;
-            shared.heard = Instant::now();
-            shared.is_continuous |= admission == Admission::InSync;
-            let session = Session {
-                number: shared.session,
-                term: greeting.hello.position.term,
+            shared.is_continuous |= is_vouched_for;
+            shared.ticket.admissions += 1;
+            let welcome = match greeting.takes_tickets {
+                true => Welcome::Full {
+                    admission,
+                    ticket: shared.ticket,
+                    bitmap,
+                },
+                false => Welcome::Plain(admission),
             };
-            Ok((session, admission))
+            Ok((
+                shared.begin_session(greeting.hello.position.term, 0),
+                welcome,
+            ))
         })
+    }
+
+    /// Adds the primary's bitmap, because its blocks are about to be copied here.
+    fn join_bitmap(&mut self, greeting: &Greeting) -> io::Result<Option<Bitmap>> {
+        let Some((own, theirs)) = self.bitmap().zip(greeting.bitmap.as_ref()) else {
+            return Ok(None);
+        };
+        let size = self.shared.lock().bytes;
+        let mut chunks = own.chunks(size);
+        chunks.add(&theirs.chunks(size));
+        let both = Bitmap::new(own.since, &chunks, size);
+        self.store_bitmap(both.clone())?;
+        Ok(Some(both))
     }
 
     fn judge(
@@ -226,7 +325,10 @@ impl Files {
         greeting: &Greeting,
     ) -> Result<(ReplicaState, Admission), Rejection> {
         let shared = self.shared.lock();
-        let admitted = self.state().admit(&shared.node, caller, &greeting.hello)?;
+        let since = self.bitmap().map(|it| it.since);
+        let admitted = self
+            .state()
+            .admit(&shared.node, caller, &greeting.hello, since)?;
         match &shared.fault {
             Some((_, why)) => Err(Rejection::Fault(why.clone())),
             None if shared.term.is_some() => Err(Rejection::InUse),
@@ -255,6 +357,7 @@ impl Files {
                 self.unsynced_bytes += data.len() as u64;
             }
             Request::Flush => {}
+            Request::Bitmap(json) => self.store_bitmap(serde_json::from_slice(&json)?)?,
             Request::Checkpoint { sequence, is_clean } => {
                 self.checkpoint(
                     Position {
@@ -266,7 +369,7 @@ impl Files {
             }
             _ => {
                 // No flush may succeed after a write that was not done.
-                self.shared.lock().session += 1;
+                self.shared.lock().break_session();
                 return Ok(None);
             }
         }

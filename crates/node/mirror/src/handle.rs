@@ -26,7 +26,7 @@ impl Mirror {
     /// # Errors
     /// It is a replica already, or the disk fails.
     pub fn create(directory: &Path, state: &ReplicaState) -> io::Result<()> {
-        StateFile::create(directory, state)
+        state_file::create(directory, state)
     }
 
     /// Whether the image in a directory is a replica.
@@ -42,7 +42,7 @@ impl Mirror {
     /// # Errors
     /// The file is missing or damaged.
     pub fn stored(directory: &Path) -> io::Result<ReplicaState> {
-        Ok(state_file::read(directory)?.state)
+        Ok(StateFile::read(directory)?.state)
     }
 
     /// Starts nothing yet.

@@ -1,10 +1,13 @@
 //! The file with a replica's blocks.
 
-use crate::limits::BLOCK_BYTES;
-use rustix::fs::{Advice, OFlags, SeekFrom, fadvise, seek};
+use crate::limits::{BITMAP_GAP_BYTES, BLOCK_BYTES};
+use bytes::Bytes;
+use rustix::fs::{Advice, FallocateFlags, OFlags, SeekFrom, fadvise, fallocate, seek};
 use rustix::io::Errno;
+use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
@@ -15,6 +18,39 @@ pub(crate) struct Image {
     pub(crate) cached: File,
     /// It bypasses the page cache, where the file system can.
     direct: File,
+}
+
+/// Space behind the volume in the image of a primary. md must be able to write its bitmap to every
+/// member, though nothing reads that copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Padding {
+    /// The size of the image without it.
+    pub(crate) start: u64,
+    /// Whether md may have written to it. Space that a volume gains must be zeros.
+    pub(crate) is_used: bool,
+}
+
+impl Padding {
+    pub(crate) const fn bitmap(self) -> u64 {
+        self.start + BITMAP_GAP_BYTES
+    }
+
+    pub(crate) const fn end(self) -> u64 {
+        self.bitmap() + BLOCK_BYTES as u64
+    }
+}
+
+/// Whether a read has met a bad sector. The kernel has a second code for errors of the medium.
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    matches!(Errno::from_io_error(error), Some(Errno::IO | Errno::NODATA))
+}
+
+/// Reads whole blocks of a file that bypasses the page cache.
+pub(crate) fn read_aligned(file: &File, bytes: Range<u64>) -> io::Result<Bytes> {
+    let mut buffer = Vec::new();
+    let data = aligned(&mut buffer, (bytes.end - bytes.start) as usize);
+    file.read_exact_at(data, bytes.start)?;
+    Ok(Bytes::copy_from_slice(data))
 }
 
 impl Image {
@@ -32,9 +68,25 @@ impl Image {
     }
 
     /// Its size in whole blocks.
-    pub(crate) fn bytes(&self) -> io::Result<u64> {
+    pub(crate) fn bytes(&self, padding: Option<Padding>) -> io::Result<u64> {
         let length = self.cached.metadata()?.len();
-        Ok(length - length % BLOCK_BYTES as u64)
+        let padding = padding.filter(|it| (it.start..=it.end()).contains(&length));
+        Ok(padding.map_or(length - length % BLOCK_BYTES as u64, |it| it.start))
+    }
+
+    /// It never makes the file shorter, so the agent can grow that meanwhile.
+    pub(crate) fn pad(&self, padding: Padding) -> io::Result<()> {
+        let length = padding.end() - padding.start;
+        Ok(fallocate(
+            &self.cached,
+            FallocateFlags::empty(),
+            padding.start,
+            length,
+        )?)
+    }
+
+    pub(crate) fn read(&self, bytes: Range<u64>) -> io::Result<Bytes> {
+        read_aligned(&self.direct, bytes)
     }
 
     /// Syncs, and empties the cache. After a failed sync, that has data which the disk lacks.

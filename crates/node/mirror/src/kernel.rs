@@ -8,7 +8,7 @@ mod loop_device;
 mod nbd;
 mod users;
 
-pub(crate) use array::{Array, SyncAction};
+pub(crate) use array::Array;
 
 use crate::limits::{KERNEL_BUSY_WAIT, KERNEL_POLL};
 use std::fmt::Display;

@@ -7,8 +7,11 @@
 //! Invariants:
 //! - a leg answers a write or flush only when its replica has done it, or is not required;
 //! - a flush is answered only when this process has synced the local image too;
+//! - a replica syncs its write-intent bitmap before a write that the bitmap lacks;
 //! - md takes a failed flush for a success, so legs fail only after the volume's users are killed.
 
+mod bitmap;
+mod chunks;
 mod control;
 mod digest;
 mod disk;
@@ -24,6 +27,7 @@ mod relay;
 mod secondary;
 mod seeded;
 mod shared;
+mod slots;
 mod state_file;
 mod transport;
 mod wire;

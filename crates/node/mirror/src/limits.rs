@@ -6,12 +6,22 @@ use std::time::Duration;
 pub(crate) const CHUNK_BYTES: u64 = 1 << 20;
 /// Chunks in one request for digests. A slow disk reads them in a tenth of a second.
 pub(crate) const DIGEST_CHUNKS_COUNT: usize = 8;
-/// Chunks in one resync or check of md, which nothing interrupts but the end of the term.
-pub(crate) const SYNC_CHUNKS_COUNT: usize = 64;
+/// The writes of a resync that may be on their way. A ping waits for at most this MiB.
+pub(crate) const COPY_REQUESTS_COUNT: usize = 8;
+/// What a resync copies between two drains. The set of its sectors takes 256 KiB.
+pub(crate) const COVERAGE_BYTES: u64 = 1 << 30;
+/// The most that a failover compares before the first write. A hard disk reads it in some seconds.
+pub(crate) const RECONCILE_BYTES: u64 = 1 << 30;
+/// The smallest region of a write-intent bitmap, as in DRBD's activity log. Its first write costs a sync.
+pub(crate) const REGION_MIN_BYTES: u64 = 4 << 20;
+/// md clears the bit of a region that was not written for two such periods. It is mdadm's default.
+pub(crate) const BITMAP_PERIOD_SECONDS: u8 = 5;
+/// md refuses a bitmap within a page of its data, and pages have up to this size.
+pub(crate) const BITMAP_GAP_BYTES: u64 = 64 << 10;
+/// One slot of the bitmap's file: a block of bits in base64.
+pub(crate) const BITMAP_SLOT_BYTES: usize = 8192;
 /// How often differing chunks are copied, before the replica's disk is taken to be faulty.
 pub(crate) const COPY_ROUNDS_COUNT: usize = 3;
-/// What md keeps for a resync while pods use the volume: a sixth of a gigabit link.
-pub(crate) const RESYNC_MIN_KIB_PER_SECOND: u32 = 20_000;
 /// A volume's share of the node's limit for dirty pages. The process needs memory to clean them,
 /// and a volume that waits for a replica must not stop the node's other writers.
 pub(crate) const DIRTY_PERCENT: u8 = 20;
@@ -23,8 +33,13 @@ pub(crate) const SECTOR_BYTES: u64 = 512;
 pub(crate) const LEG_REQUESTS_COUNT: usize = 16;
 /// The largest read or write.
 pub(crate) const REQUEST_BYTES: u32 = 128 << 10;
-/// Unanswered requests on a connection: the 128 that a leg can be tuned to, and our own.
-pub(crate) const REQUESTS_COUNT: usize = 160;
+/// The requests in flight that a leg can be tuned to.
+const LEG_REQUESTS_MAX_COUNT: usize = 128;
+/// A leg's socket takes all of them, so no send waits. Before Linux 6.14, a signal in that wait can
+/// make the kernel send half a request twice.
+pub(crate) const LEG_BUFFER_BYTES: usize = (LEG_REQUESTS_MAX_COUNT + 1) * REQUEST_BYTES as usize;
+/// Unanswered requests on a connection: those of the leg, a bitmap for each, and our own.
+pub(crate) const REQUESTS_COUNT: usize = 3 * LEG_REQUESTS_MAX_COUNT;
 /// Waiting work of the disk's thread: the requests of one connection and of its predecessor.
 pub(crate) const DISK_JOBS_COUNT: usize = 4 * REQUESTS_COUNT;
 /// A secondary syncs after so many bytes, so that no flush takes long enough to count as a stall.

@@ -1,22 +1,25 @@
 //! One term of a primary. All its work is one future, so nothing answers a leg after it has ended.
 
 mod checkpoint;
-mod chunks;
+mod comparison;
+mod intent;
 mod leg;
 mod link;
 mod peer;
+mod resumption;
 mod resync;
 mod scrub;
 mod state;
 
 use crate::control::Device;
-use crate::disk::Promotion;
+use crate::disk::{Files, Promotion};
 use crate::kernel::Array;
 use crate::lease::Lease;
 use crate::limits::{CHECKPOINT_PERIOD, TICK};
 use crate::node::Context;
 use crate::seeded::Bug;
 use crate::shared::TermStatus;
+use crate::wire::Request;
 use futures::future::{pending, select_all};
 use futures::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 use pontoon_replication::internal::Node;
@@ -45,6 +48,8 @@ pub(crate) enum TermError {
     Stalled,
     #[error("its process was told to end")]
     Dismissed,
+    #[error("its agent was gone, and no container had the volume")]
+    Abandoned,
 }
 
 struct Term<'a> {
@@ -62,6 +67,8 @@ pub(crate) async fn serve(
     lease: &Arc<Lease>,
 ) -> Result<(), TermError> {
     let (number, bytes) = (promotion.config.term, promotion.config.bytes);
+    let is_unclean = promotion.clean.is_none();
+    let padding = context.disk.run(Files::pad).await?;
     let term = &Term {
         context,
         lease,
@@ -77,20 +84,34 @@ pub(crate) async fn serve(
         .map(|(leg, socket)| leg::serve(term, leg, socket).boxed_local());
     let mut legs = select_all(legs);
     let owner = context.owner.clone();
-    let array = tokio::select! {
-        array = spawn_blocking(move || Array::assemble(owner, number, bytes, &kernels)) => array,
+    let assembly = spawn_blocking(move || {
+        let array = Array::assemble(owner, number, (bytes, padding), &kernels)?;
+        io::Result::Ok((array.add_bitmap(bytes, padding)?, array))
+    });
+    let assembled = tokio::select! {
+        assembled = assembly => assembled,
         (ended, ..) = &mut legs => return ended,
     };
-    let array = array.map_err(io::Error::from)??;
-    lease.enforce(array.fence())?;
+    let (location, array) = assembled.map_err(io::Error::from)??;
+    let (fence, shared) = (array.fence(), context.disk.shared.clone());
+    lease.enforce(move || {
+        // The thread that hangs may have the lock. The agent logs the error.
+        if let Err(error) = fence()
+            && let Some(mut shared) = shared.try_lock()
+        {
+            shared.fence_error = Some(error.to_string());
+        }
+    })?;
     term.array.get_or_init(|| Arc::new(array));
+    term.update(|state| state.assembled(location, Instant::now()));
     let mut tasks = FuturesUnordered::from_iter(legs.into_inner());
     tasks.extend((0..tasks.len()).map(|leg| peer::keep(term, leg).boxed_local()));
     tasks.extend([
         term.follow_config().boxed_local(),
         term.watch().boxed_local(),
         checkpoint::keep(term).boxed_local(),
-        scrub::keep(term).boxed_local(),
+        term.watch_agent().boxed_local(),
+        scrub::keep(term, is_unclean).boxed_local(),
     ]);
     tasks.select_next_some().await
 }
@@ -101,6 +122,7 @@ impl Term<'_> {
         let (mut state, now) = (self.state.borrow_mut(), Instant::now());
         let result = change(&mut state);
         state.settle(now);
+        self.publish_bitmap(&mut state);
         self.lease.renew(state.lease_end().map(|it| it.0));
         let array = self.array.get().filter(|_| state.is_offered);
         let device = array.map(|it| Device {
@@ -113,6 +135,21 @@ impl Term<'_> {
         });
         self.changed.notify_waiters();
         result
+    }
+
+    /// Each disk does its work in order, so nobody has to wait for this. An error becomes its fault.
+    fn publish_bitmap(&self, state: &mut State) {
+        let version = state.intent.version;
+        if std::mem::replace(&mut state.stored_bitmap, version) != version {
+            let bitmap = state.intent.bitmap();
+            drop(self.context.disk.run(move |it| it.store_bitmap(bitmap)));
+        }
+        for peer in &mut state.peers {
+            if let Some(link) = peer.link_without_bitmap(version) {
+                let json = serde_json::to_vec(&state.intent.bitmap()).expect("it has no map");
+                drop(link.call(Request::Bitmap(json.into())));
+            }
+        }
     }
 
     async fn until<T>(&self, look: impl Fn(&State) -> Option<T>) -> T {
@@ -172,6 +209,23 @@ impl Term<'_> {
         }
     }
 
+    /// Without its agent, a node starts no container. So once the last has ended, another node is better.
+    async fn watch_agent(&self) -> Result<(), TermError> {
+        let timing = self.context.timing;
+        let is_gone = || self.context.disk.shared.lock().polled.elapsed() > timing.expiry;
+        loop {
+            sleep(timing.silence).await;
+            let has_successor = self.state.borrow().has_successor();
+            if has_successor
+                && is_gone()
+                && !self.with_array(|it| Ok(it.has_users())).await?
+                && is_gone()
+            {
+                return Err(TermError::Abandoned);
+            }
+        }
+    }
+
     /// Does what is due by time. It waits for nothing else.
     async fn watch(&self) -> Result<(), TermError> {
         let (timing, array) = (self.context.timing, self.array()?);
@@ -184,7 +238,7 @@ impl Term<'_> {
             array.resume();
             let busy_since = self.context.disk.shared.lock().busy_since;
             // Without a successor, a slow disk is better than none.
-            let has_successor = self.state.borrow().membership.config().current.len() > 1;
+            let has_successor = self.state.borrow().has_successor();
             if has_successor && busy_since.is_some_and(|it| it.elapsed() > timing.stall) {
                 return Err(TermError::Stalled);
             }

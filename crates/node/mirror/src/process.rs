@@ -19,11 +19,12 @@ use std::time::Instant;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// To drive block devices, to find and kill the volume's users, and to stay in memory.
+/// To drive block devices and size their sockets, to find and kill the volume's users, and to stay in memory.
 const CAPABILITIES: CapabilitySet = CapabilitySet::SYS_ADMIN
     .union(CapabilitySet::DAC_OVERRIDE)
     .union(CapabilitySet::SYS_PTRACE)
     .union(CapabilitySet::KILL)
+    .union(CapabilitySet::NET_ADMIN)
     .union(CapabilitySet::SYS_RESOURCE)
     .union(CapabilitySet::IPC_LOCK);
 
@@ -41,7 +42,11 @@ pub fn run(timing: Timing) -> io::Result<()> {
         Err(error) => return answer(lifetime.agent(), Err(error.to_string())),
     };
     let (shared, orders) = (context.disk.shared.clone(), context.orders.clone());
-    let status = move || Ok(shared.lock().status(&timing));
+    let status = move || {
+        let mut shared = shared.lock();
+        shared.polled = Instant::now();
+        Ok(shared.status(&timing))
+    };
     answer(lifetime.agent(), status())?;
     let (connections, incoming) = mpsc::channel(CONNECTIONS_COUNT);
     let (dismiss, dismissed) = oneshot::channel();

@@ -1,15 +1,17 @@
 //! Serves the connections of primaries.
 
 use crate::digest::digests;
+use crate::disk::Files;
 use crate::limits::CONNECTIONS_COUNT;
 use crate::node::Context;
 use crate::relay;
 use crate::shared::Session;
-use crate::transport::{self, Greeting, Welcome};
+use crate::transport::{self, Greeting, Rejection, Welcome};
 use crate::wire::{Answer, Request};
 use bytes::Bytes;
 use futures::future::{LocalBoxFuture, ready};
 use futures::{FutureExt as _, StreamExt as _, stream};
+use pontoon_replication::internal::Admission;
 use std::io;
 use std::net::TcpStream;
 use std::time::Instant;
@@ -52,12 +54,17 @@ async fn admit(
         return Err(io::ErrorKind::InvalidData.into());
     }
     let confirmed = orders.is_confirmed.then_some(orders.config.epoch);
-    let admitted = context
-        .disk
-        .run(move |it| it.admit(&caller, &greeting, confirmed))
-        .await?;
+    let admitted = if let Some(asked) = greeting.resumes {
+        let term = greeting.hello.position.term;
+        let session = context.disk.shared.lock().resume(&caller, term, asked);
+        let welcome = Welcome::Plain(Admission::InSync);
+        session.map(|it| (it, welcome)).ok_or(Rejection::NotResumed)
+    } else {
+        let admit = move |files: &mut Files| files.admit(&caller, &greeting, confirmed);
+        context.disk.run(admit).await?
+    };
     let session = admitted.as_ref().ok().map(|it| it.0);
-    let welcome: Welcome = admitted.map(|it| it.1);
+    let welcome = admitted.map(|it| it.1);
     transport::send(&mut stream, &welcome).await?;
     Ok((session.ok_or(io::ErrorKind::PermissionDenied)?, stream))
 }

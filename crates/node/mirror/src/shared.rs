@@ -4,15 +4,15 @@
 use crate::control::{Device, Status, Timing};
 use crate::lease::Lease;
 use crate::seeded::Bug;
+use crate::transport::{Resumption, Ticket};
 use pontoon_replication::internal::{
-    Activity, Condition, Epoch, Incarnation, Node, Progress, Proposal, ReplicaState, Report, Scrub,
+    Activity, Condition, Epoch, Node, Progress, Proposal, ReplicaState, Report, Scrub,
 };
 use std::sync::Arc;
 use std::time::Instant;
 
 pub(crate) struct Shared {
     pub(crate) node: Node,
-    pub(crate) incarnation: Incarnation,
     /// As it is synced.
     pub(crate) state: ReplicaState,
     pub(crate) scrub: Option<Scrub>,
@@ -20,14 +20,20 @@ pub(crate) struct Shared {
     pub(crate) is_continuous: bool,
     /// From the beginning of a term until its array is gone. A new process may have inherited one.
     pub(crate) term: Option<TermStatus>,
-    /// Counts admissions and faults. Each ends the session before it.
+    /// Counts admissions, resumptions and faults. Each ends the session before it.
     pub(crate) session: u64,
+    pub(crate) ticket: Ticket,
+    /// The last attempt that has resumed the ticket.
+    pub(crate) attempt: u64,
+    /// The last command of an agent.
+    pub(crate) polled: Instant,
     /// The last request of a primary, or the beginning of its term or of this process.
     pub(crate) heard: Instant,
     /// Since when the disk's thread has worked on one job.
     pub(crate) busy_since: Option<Instant>,
     pub(crate) fault: Option<(Instant, String)>,
     pub(crate) fenced: Option<String>,
+    pub(crate) fence_error: Option<String>,
 }
 
 #[derive(Default)]
@@ -63,8 +69,37 @@ impl Shared {
 
     /// A sync that follows a failed one succeeds without the lost data. So a fault ends the session.
     pub(crate) fn fail(&mut self, why: String) {
-        self.session += 1;
+        self.break_session();
         self.fault = Some((Instant::now(), why));
+    }
+
+    /// Ends the session for good.
+    pub(crate) fn break_session(&mut self) {
+        self.session += 1;
+        self.ticket.faults += 1;
+    }
+
+    /// Ends the session before it.
+    pub(crate) fn begin_session(&mut self, term: Epoch, attempt: u64) -> Session {
+        self.session += 1;
+        (self.heard, self.attempt) = (Instant::now(), attempt);
+        Session {
+            number: self.session,
+            term,
+        }
+    }
+
+    /// It needs no server: the ticket shows that this process has admitted the term.
+    pub(crate) fn resume(
+        &mut self,
+        caller: &str,
+        term: Epoch,
+        asked: Resumption,
+    ) -> Option<Session> {
+        let config = self.state.config.as_ref()?;
+        let is_same =
+            config.is_open(term) && config.primary == caller && asked.ticket == self.ticket;
+        (is_same && asked.attempt > self.attempt).then(|| self.begin_session(term, asked.attempt))
     }
 
     pub(crate) fn status(&self, timing: &Timing) -> Status {
@@ -76,7 +111,7 @@ impl Shared {
         Status {
             report: Report {
                 state: self.state.clone(),
-                incarnation: self.incarnation,
+                incarnation: self.ticket.incarnation,
                 is_continuous: self.is_continuous,
                 activity: self.activity(timing),
                 bytes: self.bytes,
@@ -86,6 +121,7 @@ impl Shared {
             device: term.and_then(TermStatus::offered_device),
             resynced_bytes: term.map_or(0, |it| it.resynced_bytes),
             fenced: self.fenced.clone(),
+            fence_error: self.fence_error.clone(),
         }
     }
 

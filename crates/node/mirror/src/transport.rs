@@ -2,17 +2,19 @@
 //! plain text. The agent passes the socket on, so the connection outlives it. Then come mTLS with
 //! node certificates, a greeting and its answer in JSON, and NBD.
 
+use crate::bitmap::Bitmap;
 use crate::control::{Keys, Orders};
 use crate::limits::PREAMBLE_TIMEOUT;
 use crate::wire::read_bytes;
 use pontoon_identity::internal::{NODE_PROTOCOL, node_client};
 use pontoon_identity::tls::{self, ClientCertificate};
 use pontoon_identity::{Credentials, Identity, Presented, Roots};
-use pontoon_replication::internal::{Admission, Hello, Node, Refusal};
+use pontoon_replication::internal::{Admission, Hello, Incarnation, Node, Refusal};
 use pontoon_world::World;
 use rustls_pki_types::CertificateDer;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::io::{self, Error};
+use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
@@ -26,9 +28,45 @@ pub(crate) struct Greeting {
     pub(crate) volume: String,
     pub(crate) bytes: u64,
     pub(crate) hello: Hello,
+    /// Whether the caller knows [`Welcome::Full`].
+    #[serde(default)]
+    pub(crate) takes_tickets: bool,
+    /// The bitmap that [`Hello::former`] tells of.
+    pub(crate) bitmap: Option<Bitmap>,
+    /// With this, it is no new admission: the caller repeats its unanswered requests.
+    pub(crate) resumes: Option<Resumption>,
 }
 
-pub(crate) type Welcome = Result<Admission, Rejection>;
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Resumption {
+    pub(crate) ticket: Ticket,
+    /// An attempt that arrives late must not replace a later one.
+    pub(crate) attempt: u64,
+}
+
+/// Names one admission.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ticket {
+    pub(crate) incarnation: Incarnation,
+    /// How many faults the process has had.
+    pub(crate) faults: u64,
+    pub(crate) admissions: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Welcome {
+    Full {
+        admission: Admission,
+        ticket: Ticket,
+        /// The union of both bitmaps, if the admission rests on them.
+        bitmap: Option<Bitmap>,
+    },
+    /// The form of 0.3.0, whose processes run until their machine restarts.
+    Plain(Admission),
+}
+
+pub(crate) type Outgoing = client::TlsStream<TcpStream>;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub(crate) enum Rejection {
@@ -40,6 +78,25 @@ pub(crate) enum Rejection {
     InUse,
     #[error("{0}")]
     Fault(String),
+    #[error("it has restarted, or has had a fault")]
+    NotResumed,
+}
+
+impl Greeting {
+    pub(crate) async fn ask(
+        &self,
+        stream: &mut Outgoing,
+    ) -> io::Result<Result<Welcome, Rejection>> {
+        send(stream, self).await?;
+        receive(stream).await
+    }
+}
+
+impl Ticket {
+    /// Whether the replica still has every write that it has answered with an earlier ticket.
+    pub(crate) fn continues(self, earlier: Self) -> bool {
+        (self.incarnation, self.faults) == (earlier.incarnation, earlier.faults)
+    }
 }
 
 /// Reads the preamble and nothing more, and gives the name of the volume. Anybody can send any name.
@@ -57,14 +114,16 @@ pub async fn read_preamble(stream: &mut TcpStream) -> io::Result<String> {
     tokio::time::timeout(PREAMBLE_TIMEOUT, reading).await?
 }
 
+/// `patience` is for TCP's handshake alone.
 pub(crate) async fn connect(
     orders: &Orders,
     node: &str,
-) -> io::Result<client::TlsStream<TcpStream>> {
+    patience: Duration,
+) -> io::Result<Outgoing> {
     let address = orders.addresses.get(node);
     let address = address.ok_or_else(|| Error::other("its address is not known"))?;
     let length = u8::try_from(orders.volume.len()).map_err(Error::other)?;
-    let mut stream = TcpStream::connect(address).await?;
+    let mut stream = tokio::time::timeout(patience, TcpStream::connect(address)).await??;
     stream.set_nodelay(true)?;
     let preamble = [&[PREAMBLE_FIRST_BYTE, length], orders.volume.as_bytes()];
     stream.write_all(&preamble.concat()).await?;

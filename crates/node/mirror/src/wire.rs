@@ -1,5 +1,5 @@
 //! NBD's transmission phase with simple replies (`linux/nbd.h`). The kernel speaks it to a leg.
-//! Nodes speak it to each other, with three further commands.
+//! Nodes speak it to each other, with four further commands.
 
 use crate::digest::DIGEST_BYTES;
 use crate::limits::{CHUNK_BYTES, DIGEST_CHUNKS_COUNT, REQUEST_BYTES};
@@ -17,8 +17,9 @@ const FLUSH: u16 = 3;
 const PING: u16 = 0x100;
 const CHECKPOINT: u16 = 0x101;
 const DIGESTS: u16 = 0x102;
+const BITMAP: u16 = 0x103;
 
-/// A secondary carries reads, writes, flushes and checkpoints out in order.
+/// A secondary carries reads, writes, flushes, checkpoints and bitmaps out in order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Request {
     Read {
@@ -41,6 +42,8 @@ pub(crate) enum Request {
         offset: u64,
         length: u32,
     },
+    /// A write-intent bitmap in JSON. Only a replica that gives tickets knows this request.
+    Bitmap(Bytes),
 }
 
 /// The data of a success, or `None` for a failure.
@@ -85,6 +88,9 @@ impl Request {
             DIGESTS if u64::from(length) <= DIGEST_CHUNKS_COUNT as u64 * CHUNK_BYTES => {
                 Self::Digests { offset, length }
             }
+            BITMAP if length <= REQUEST_BYTES => {
+                Self::Bitmap(read_bytes(from, length as usize).await?)
+            }
             _ => {
                 let message = format!("NBD command {command} for {length} bytes is not supported");
                 return Err(io::Error::new(InvalidData, message));
@@ -109,6 +115,7 @@ impl Request {
             Self::Ping => (false, PING, 0, 0),
             Self::Checkpoint { sequence, is_clean } => (is_clean, CHECKPOINT, sequence, 0),
             Self::Digests { offset, length } => (false, DIGESTS, offset, length),
+            Self::Bitmap(ref json) => (false, BITMAP, 0, json.len() as u32),
         };
         to.write_u32(REQUEST_MAGIC).await?;
         to.write_u16(flag.into()).await?;
@@ -117,7 +124,7 @@ impl Request {
         to.write_u64(offset).await?;
         to.write_u32(length).await?;
         match self {
-            Self::Write { data, .. } => to.write_all(data).await,
+            Self::Write { data, .. } | Self::Bitmap(data) => to.write_all(data).await,
             _ => Ok(()),
         }
     }
@@ -183,6 +190,7 @@ mod tests {
             },
             Request::Flush,
             Request::Ping,
+            Request::Bitmap("{}".into()),
             Request::Checkpoint {
                 sequence: 3,
                 is_clean: true,

@@ -273,6 +273,10 @@ pub(crate) const REPLICA_UNASSIGNED_PERIOD: Duration = Duration::from_mins(2);
 /// How long a node that shuts down waits for its replicas: longer than a lease and a stalled disk.
 pub(crate) const REPLICA_STOP_WAIT: Duration = Duration::from_secs(30);
 
+/// For the servers to drop the replicas of a machine that shuts down. A switchover comes first, and
+/// its primary waits some seconds for the others.
+pub(crate) const REPLICA_DROP_WAIT: Duration = Duration::from_secs(15);
+
 /// The deleted replicas whose state files a node keeps, in 12 MiB. A cluster that is restored from
 /// before an older deletion may wait for an administrator, and loses no write by itself.
 pub(crate) const REPLICA_TOMBSTONES_COUNT: usize = 1024;

@@ -15,7 +15,9 @@ mod worker;
 
 use crate::config::Config;
 use crate::files::blocking;
-use crate::limits::{REPLICA_HAND_OVERS_COUNT, REPLICA_STOP_WAIT, REPLICA_UNASSIGNED_PERIOD};
+use crate::limits::{
+    REPLICA_DROP_WAIT, REPLICA_HAND_OVERS_COUNT, REPLICA_STOP_WAIT, REPLICA_UNASSIGNED_PERIOD,
+};
 use crate::local::LocalVolumes;
 use crate::ports::{EventTarget, Servers, Topic, Workloads};
 use futures::future::join_all;
@@ -98,6 +100,24 @@ impl Replicas {
         let stops = names.map(|name| self.volumes.run(move |it| it.close_replica(&name)));
         let stopped = tokio::time::timeout(REPLICA_STOP_WAIT, join_all(stops)).await?;
         stopped.into_iter().collect()
+    }
+
+    /// Waits until the volumes go on without this node's replicas, which have stopped. Only a server
+    /// can drop them, and the last one may be about to shut down with this machine.
+    pub(crate) async fn await_drops(&self) {
+        let (node, mut topic) = (self.config.node.as_str(), self.servers.follow(TOPIC));
+        let is_awaited = |json: &Arc<str>| {
+            serde_json::from_str(json).is_ok_and(|Assignment { config, .. }| {
+                config.current.len() > 1 && config.current.contains(node)
+            })
+        };
+        let dropped = topic.wait_for(|it| !it.entries.values().any(is_awaited));
+        if tokio::time::timeout(REPLICA_DROP_WAIT, dropped)
+            .await
+            .is_err()
+        {
+            tracing::warn!("the machine shuts down, and a volume still counts on its replica");
+        }
     }
 }
 

@@ -113,6 +113,12 @@ impl Storage {
         }
     }
 
+    /// Call it after [`Self::stop_replicas`] on a machine that shuts down, while its server still runs.
+    #[doc(hidden)]
+    pub async fn await_replica_drops(&self) {
+        self.replicas.await_drops().await;
+    }
+
     /// Counts unused images as space for volumes, for as long as `images` lives.
     pub fn set_image_cache(&self, images: &Arc<impl ImageCache + 'static>) {
         let images: Arc<dyn ImageCache> = images.clone();

@@ -60,6 +60,7 @@ fn replica(node: &str, replica: &ReplicaSummary) -> String {
     let state = match replica.resync {
         Some(percent) => format!("resync {percent}%"),
         None if replica.is_current => "current".to_owned(),
+        None if replica.is_inconsistent => "inconsistent".to_owned(),
         None => "not current".to_owned(),
     };
     one_line(&match &replica.error {

@@ -219,7 +219,7 @@ codes! {
     ReplicationNotBegun = "is to be replicated, but the servers report no replicas. No new pod can mount it.";
     ConversionRefused = "is bound, but the servers refuse to replicate it.";
     NoPrimary = "has no primary replica, so no new pod can mount it.";
-    PrimaryNodeDown(node) = "has its primary on node {node}, which is not available. Another replica takes over if the primary is silent.";
+    PrimaryNodeDown(node) = "has its primary on node {node}, which is not available. Another replica takes over if the primary is silent, or its pods have ended or are evicted.";
     LastReplicaDown(node) = "has its primary on node {node}, which is not available, and no current replica can take over.";
     AwaitsReplicas(nodes: Vec<String>) = "waits for its replicas on {}, which may have the newest data.", list(nodes);
     AwaitsFormerPrimary(node) = "waits until its former primary on node {node} has stopped, or its lease has ended.";

@@ -79,6 +79,7 @@ impl World {
                 self.record = self.decide(best).ok().flatten().expect("a change is due");
                 self.revision = self.revision.max(self.record.config.epoch.0);
                 self.should_stop &= self.record.config.phase != Phase::Sealed;
+                self.should_seal = false;
             }
             Control::Expire(node) => self.machines[node].has_expired = true,
             Control::Repair(node) => self.restart(node, self.machines[node].durable),
@@ -94,7 +95,7 @@ impl World {
     }
 
     pub fn decide(&self, best: Id) -> Result<Option<Shared<Record>>, Wait> {
-        let goal = (self.placement, self.should_stop, best);
+        let goal = (self.placement, self.should_stop, self.should_seal, best);
         cached(("decide", &self.record, self.revision, goal), || {
             let replicas = (A..=C).filter(|it| self.placement[*it]);
             let goal = Goal {
@@ -104,6 +105,7 @@ impl World {
                     .map(|it| NAMES[it].to_owned())
                     .collect(),
                 should_stop: self.should_stop,
+                should_seal: self.should_seal,
             };
             match self.record.decide(&goal, Epoch(self.revision + 1)) {
                 Decision::Keep => Ok(None),
@@ -208,7 +210,8 @@ impl World {
         }
         let machine = &mut self.machines[node];
         if let Some(state) = machine.state.begin(NAMES[node], machine.incarnation) {
-            machine.term = Some(Term::new(config, &machine.state, state.position));
+            machine.term = Some(Term::new(config, machine, state.position));
+            machine.bitmap = Some((state.position, 0));
             machine.state = Shared::new(state);
             machine.durable = machine.image;
             machine.is_continuous = true;
@@ -229,7 +232,9 @@ impl World {
         };
         term.membership = membership;
         for (node, name) in NAMES.into_iter().enumerate() {
-            if term.links[node].is_up() && !record.config.replicas.contains(name) {
+            let link = &term.links[node];
+            let is_dropped = link.is_reconciling() && !term.membership.is_reconciling(name);
+            if is_dropped || (link.is_up() && !record.config.replicas.contains(name)) {
                 term.doubt(node);
             }
         }

@@ -8,7 +8,7 @@ use crate::properties::{Event, Violation};
 use crate::shared::Shared;
 use crate::term::Io;
 use crate::world::{A, B, C, Mutation, Step, World};
-use pontoon_replication::internal::Admission::{Compare, InSync, Incremental};
+use pontoon_replication::internal::Admission::{Bitmap, Compare, InSync, Incremental, Reconcile};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::collections::HashSet;
 use std::sync::Mutex;
@@ -53,11 +53,11 @@ impl Model for Scenario {
     fn properties(&self) -> Vec<Property<Self>> {
         if self.expected.is_some() {
             return vec![Property::<Self>::sometimes("violation", |it, world| {
-                world.violation() == it.expected
+                it.violation(world) == it.expected
             })];
         }
         vec![
-            Property::<Self>::always("safety", |_, world| world.violation().is_none()),
+            Property::<Self>::always("safety", |it, world| it.violation(world).is_none()),
             Property::<Self>::always("recovery", |it, world| {
                 world.recovers(&mut it.recovering.lock().expect("no check has panicked"))
             }),
@@ -77,6 +77,17 @@ impl Scenario {
             expected: None,
             recovering: Mutex::default(),
         }
+    }
+
+    /// A spare is promised after one fault. Writes and checkpoints are none.
+    fn violation(&self, world: &World) -> Option<Violation> {
+        let mut faults = self
+            .kinds
+            .iter()
+            .filter(|it| !matches!(it, Write | Checkpoint));
+        let is_single = self.start.is_healthy() && faults.nth(1).is_none();
+        let lacks_spare = || (is_single && !world.has_spare()).then_some(Violation::NoSpare);
+        world.violation().or_else(lacks_spare)
     }
 
     fn holds_and_reaches(mut self, event: Event) {
@@ -211,6 +222,41 @@ fn three_replicas_keep_checkpoints_in_lockstep() {
 #[test]
 fn three_replicas_switch_over() {
     Scenario::new(3, &[Stop], reports).holds_and_reaches(Admitted(InSync));
+}
+
+#[test]
+fn a_current_replica_is_reconciled_after_a_power_cut() {
+    Scenario::new(2, &[Write, Checkpoint, PowerCut], messages)
+        .holds_and_reaches(Admitted(Reconcile));
+}
+
+#[test]
+fn a_former_primary_rejoins_by_its_bitmap() {
+    Scenario::new(2, &[Write, Write, PowerCut], messages).holds_and_reaches(Admitted(Bitmap));
+}
+
+#[test]
+fn three_replicas_keep_a_spare_through_the_repair_of_any_fault() {
+    for fault in [PowerCut, DiskFault, Timeout, Seal] {
+        Scenario::new(3, &[Write, fault], messages).holds_and_reaches(Admitted(Bitmap));
+    }
+    Scenario::new(3, &[Write, Disconnect], messages).holds_and_reaches(Admitted(Incremental));
+}
+
+#[test]
+fn a_live_primary_is_sealed_off() {
+    Scenario::new(2, &[Write, Seal], nothing).holds_and_reaches(Began(B));
+}
+
+#[test]
+fn a_write_that_the_bitmap_lacks_is_found() {
+    Scenario::new(2, &[Write, PowerCut], messages)
+        .finds(Mutation::SkipBitmap, Violation::Divergence);
+}
+
+#[test]
+fn two_resyncs_at_once_are_found() {
+    Scenario::new(3, &[PowerCut], messages).finds(Mutation::ResyncTogether, Violation::NoSpare);
 }
 
 #[test]

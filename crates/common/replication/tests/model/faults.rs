@@ -27,6 +27,7 @@ pub enum Kind {
     Stop,
     Place,
     Delete,
+    Seal,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -52,6 +53,8 @@ pub enum Fault {
     Backup,
     Restore,
     ToggleStop,
+    /// The leader gives a live primary up.
+    Seal,
     Place([bool; 3]),
     /// A retired replica is deleted, with its state.
     Delete(Id),
@@ -88,6 +91,7 @@ impl Fault {
             Self::Rollback => Kind::Rollback,
             Self::Restore => Kind::Restore,
             Self::ToggleStop => Kind::Stop,
+            Self::Seal => Kind::Seal,
             Self::Place(_) => Kind::Place,
             Self::Delete(_) => Kind::Delete,
         })
@@ -102,6 +106,7 @@ impl World {
             Kind::Restore if self.backup.is_some() => add(Fault::Restore),
             Kind::Restore => add(Fault::Backup),
             Kind::Stop => add(Fault::ToggleStop),
+            Kind::Seal => add(Fault::Seal),
             Kind::Place => {
                 (0..8).for_each(|set| add(Fault::Place([1, 2, 4].map(|it| set & it != 0))))
             }
@@ -172,12 +177,17 @@ impl World {
             }
             Fault::LoseAnswer(node, io) => {
                 let mut term = self.term(node).clone();
-                term.doubt(io.target().expect("it is a request"));
+                let target = io.target().expect("it is a request");
+                if matches!(io, Io::Hello(_)) {
+                    term.take_turn(target);
+                }
+                term.doubt(target);
                 self.apply_io(node, io);
                 *self.term(node) = term;
             }
             Fault::FailDisk(node) => {
                 self.machines[node].is_faulty = true;
+                self.machines[node].bitmap = None;
                 self.machines[node].image = self.machines[node].durable;
                 self.end_term(node);
             }
@@ -191,12 +201,15 @@ impl World {
             Fault::DelayConfig(node) => self.late_config = Some((node, self.record.clone())),
             Fault::Snapshot(node) => {
                 let machine = &self.machines[node];
-                self.snapshot = Some((node, machine.state.clone(), machine.durable));
+                self.snapshot =
+                    Some((node, machine.state.clone(), machine.durable, machine.bitmap));
             }
             Fault::Rollback => {
-                let (node, state, image) = self.snapshot.take().expect("there is a snapshot");
+                let (node, state, image, bitmap) =
+                    self.snapshot.take().expect("there is a snapshot");
                 self.restart(node, image);
                 self.machines[node].state = state;
+                self.machines[node].bitmap = bitmap;
                 self.history.older_disk = Some(node);
             }
             Fault::Backup => {
@@ -212,10 +225,12 @@ impl World {
                 (self.late_report, self.late_config) = (None, None);
             }
             Fault::ToggleStop => self.should_stop ^= true,
+            Fault::Seal => self.should_seal = true,
             Fault::Place(placement) => self.placement = placement,
             Fault::Delete(node) => {
                 self.restart(node, 0);
                 self.machines[node].state = Shared::new(ReplicaState::EMPTY);
+                self.machines[node].bitmap = None;
                 self.history.deleted[node] = true;
             }
         }

@@ -3,7 +3,7 @@
 //! `PONTOON_MODEL_DEPTH=N` gives each exhaustive scenario N more power cuts, and runs 10^N times
 //! as many seeds. Use `--profile sim` with it. `--nocapture` shows the numbers of states.
 //!
-//! Not in the model: sizes, `force`, two writes to one block or in flight on one primary, a fourth
+//! Not in the model: sizes, what follows `force`, two writes to one block or in flight on one primary, a fourth
 //! machine, a second rollback or restore, and a rollback together with a restore.
 
 mod control;

@@ -1,7 +1,7 @@
 //! What must hold in every state. The drivers write the history, and never read it.
 
 use crate::faults::Budget;
-use crate::shared::fingerprint;
+use crate::shared::{cached, fingerprint};
 use crate::term::{Connection, Stage};
 use crate::world::{A, C, Id, Machine, NAMES, SCHEDULE_STEPS, World, Writes, id};
 use pontoon_replication::internal::*;
@@ -44,6 +44,8 @@ pub enum Violation {
     Divergence,
     /// Two machines have pods, although all leases were honest.
     TwoPods,
+    /// See [`World::has_spare`].
+    NoSpare,
 }
 
 impl History {
@@ -102,13 +104,35 @@ impl World {
         }
     }
 
+    /// Whether the loss of the primary would leave a crash-consistent image that force can promote.
+    /// Two replicas have none during a resync, and force must take the other all the same.
+    pub fn has_spare(&self) -> bool {
+        let config = &self.record.config;
+        let mut others = config.replicas.iter().filter(|it| **it != config.primary);
+        others.any(|name| {
+            let (node, machine) = (id(name), &self.machines[id(name)]);
+            let earlier = (1 << machine.durable.checked_ilog2().unwrap_or(0)) - 1;
+            let is_consistent = machine.state.condition != Condition::Inconsistent
+                && self.history.acknowledged & earlier & !machine.durable == 0;
+            let report = self.report(node);
+            (is_consistent || config.copies == 2)
+                && cached(("force", &self.record, node, &report), || {
+                    let (mut record, mut report) =
+                        (Record::clone(&self.record), Report::clone(&report));
+                    report.activity = Activity::Expired;
+                    record.take(name, report);
+                    record.force(name, Epoch(0)).is_ok()
+                })
+        })
+    }
+
     /// Whether the deterministic schedule leads to full redundancy, once the faults have ended.
     /// `known` has the states from which it does.
     pub fn recovers(&self, known: &mut HashSet<u64>) -> bool {
         let mut world = self.clone();
         (world.backup, world.snapshot, world.history.awaited) = (None, None, None);
         world.budget = Budget::default();
-        world.should_stop = false;
+        (world.should_stop, world.should_seal) = (false, false);
         let mut path = Vec::new();
         while path.len() < SCHEDULE_STEPS {
             let key = fingerprint(&world);

@@ -13,8 +13,9 @@ use std::collections::HashSet;
 const SEEDS: u64 = 60;
 const STEPS: usize = 400;
 /// Each may happen seven times in a run.
-const KINDS: [Kind; 11] = [
-    Write, Checkpoint, PowerCut, Disconnect, DiskFault, Timeout, Freeze, Delay, Stop, Place, Delete,
+const KINDS: [Kind; 12] = [
+    Write, Checkpoint, PowerCut, Disconnect, DiskFault, Timeout, Freeze, Delay, Stop, Place,
+    Delete, Seal,
 ];
 
 struct Random(u64);

@@ -4,7 +4,7 @@
 
 use crate::properties::Event;
 use crate::shared::{Shared, cached};
-use crate::world::{A, C, Id, Mutation, NAMES, World, Writes};
+use crate::world::{A, Bitmap, C, Id, Machine, Mutation, NAMES, World, Writes};
 use pontoon_replication::internal::*;
 
 /// What a primary has in memory.
@@ -21,6 +21,10 @@ pub struct Term {
     pub finished: Position,
     /// The writes of this term that were not acknowledged before the last checkpoint began.
     recent: Writes,
+    /// The same for the last finished checkpoint.
+    unfinished: Writes,
+    /// The image and its bitmap before the term.
+    former: Option<(Intent, Writes)>,
     is_pristine: bool,
 }
 
@@ -37,8 +41,11 @@ pub enum Stage {
 pub struct Link {
     pub connection: Connection,
     baseline: Option<Position>,
-    /// The writes since the baseline.
+    /// The writes since the baseline, or in the term.
     dirty: Writes,
+    was_in_sync: bool,
+    /// What the bitmaps of both have named at the admission.
+    marked: Writes,
     unflushed: Writes,
     is_checkpoint_due: bool,
 }
@@ -48,6 +55,7 @@ pub enum Connection {
     Untried,
     Resyncing(Admission),
     Resynced,
+    Reconciled,
     InSync,
     /// The primary has not noticed yet.
     Broken,
@@ -80,7 +88,18 @@ impl Io {
 
 impl Link {
     pub fn is_up(&self) -> bool {
-        self.takes_writes() || matches!(self.connection, Connection::Resyncing(_))
+        self.takes_writes()
+            || matches!(
+                self.connection,
+                Connection::Resyncing(_) | Connection::Reconciled
+            )
+    }
+
+    pub fn is_reconciling(&self) -> bool {
+        matches!(
+            self.connection,
+            Connection::Resyncing(Admission::Reconcile) | Connection::Reconciled
+        )
     }
 
     fn takes_writes(&self) -> bool {
@@ -89,11 +108,14 @@ impl Link {
 }
 
 impl Term {
-    pub fn new(config: &Config, former: &ReplicaState, position: Position) -> Self {
+    pub fn new(config: &Config, machine: &Machine, position: Position) -> Self {
+        let former = &machine.state;
         let link = Link {
             connection: Connection::Untried,
             baseline: (former.condition == Condition::Clean).then_some(former.position),
             dirty: 0,
+            was_in_sync: false,
+            marked: 0,
             unflushed: 0,
             is_checkpoint_due: false,
         };
@@ -105,6 +127,10 @@ impl Term {
             pending: 0,
             finished: position,
             recent: 0,
+            unfinished: 0,
+            former: machine
+                .bitmap
+                .and_then(|(since, blocks)| Some((former.intent(Some(since))?, blocks))),
             is_pristine: true,
         }
     }
@@ -116,6 +142,7 @@ impl Term {
     pub fn issue(&mut self, write: Writes) {
         self.pending = write;
         self.recent |= write;
+        self.unfinished |= write;
         self.is_pristine = false;
         for link in &mut self.links {
             link.dirty |= write;
@@ -127,7 +154,7 @@ impl Term {
         let link = &mut self.links[node];
         link.connection = Connection::InSync;
         link.baseline = Some(position);
-        link.dirty = self.recent;
+        (link.dirty, link.was_in_sync, link.marked) = (self.recent, true, 0);
         link.is_checkpoint_due = false;
         self.change_membership("confirm", Membership::confirm, node);
     }
@@ -135,7 +162,18 @@ impl Term {
     pub fn doubt(&mut self, node: Id) {
         self.links[node].connection = Connection::Ended;
         self.links[node].is_checkpoint_due = false;
+        self.links[node].marked = 0;
         self.change_membership("doubt", Membership::doubt, node);
+    }
+
+    pub fn take_turn(&mut self, node: Id) {
+        if self.membership.may_resync(NAMES[node]) {
+            self.change_membership("turn", Membership::give_turn, node);
+        }
+    }
+
+    fn bitmap(&self) -> Bitmap {
+        (self.finished, self.unfinished)
     }
 
     fn change_membership(&mut self, name: &str, change: fn(&mut Membership, &str), node: Id) {
@@ -177,7 +215,7 @@ impl World {
                 Connection::Broken => add(Io::Doubt(node)),
                 Connection::Resyncing(_) => add(Io::Resync(node)),
                 Connection::Resynced => wants_checkpoint |= !link.is_checkpoint_due,
-                Connection::InSync => {}
+                Connection::InSync | Connection::Reconciled => {}
                 Connection::Ended if term.requires(node) => {}
                 _ if self.admission(primary, node).is_some() => add(Io::Hello(node)),
                 _ => {}
@@ -225,7 +263,12 @@ impl World {
         match io {
             Io::Hello(node) => self.hello(primary, node),
             Io::Resync(node) => self.resync(primary, node),
-            Io::Land(node) => self.machines[node].image |= self.term(primary).links[node].unflushed,
+            Io::Land(node) => {
+                if !self.has(Mutation::SkipBitmap) {
+                    self.machines[node].bitmap = Some(self.term(primary).bitmap());
+                }
+                self.machines[node].image |= self.term(primary).links[node].unflushed;
+            }
             Io::Flush(node) => {
                 self.term(primary).links[node].unflushed = 0;
                 if !self.has(Mutation::SkipFlush) {
@@ -234,6 +277,7 @@ impl World {
             }
             Io::SendCheckpoint(node) => {
                 let condition = self.machines[primary].state.condition;
+                self.machines[node].bitmap = Some(self.term(primary).bitmap());
                 self.machines[node].record_checkpoint(position, condition);
                 self.history.older_disk.take_if(|it| *it == node);
                 self.term(primary).confirm(node, position);
@@ -259,14 +303,14 @@ impl World {
         let term = self.term(primary);
         let lacks = |node: Id| term.links[node].baseline != Some(position) && term.requires(node);
         if term.finished != position && !(A..=C).any(lacks) {
-            term.finished = position;
+            (term.finished, term.unfinished) = (position, term.recent);
             let covered = image & !term.recent;
             self.history.checkpointed |= covered & self.history.acknowledged;
         }
     }
 
     /// A refusal changes nothing, and the primary may try again.
-    fn admission(&self, primary: Id, node: Id) -> Option<(Shared<ReplicaState>, Admission)> {
+    fn admission(&self, primary: Id, node: Id) -> Option<(Shared<ReplicaState>, Admission, bool)> {
         let (caller, target) = (&self.machines[primary], &self.machines[node]);
         let term = caller.term.as_ref()?;
         let can_call = node != primary
@@ -274,29 +318,59 @@ impl World {
             && (target.is_informed || self.has(Mutation::TrustStoredConfig))
             && !target.is_faulty
             && target.term.is_none()
+            && (term.requires(node)
+                || term.membership.may_resync(NAMES[node])
+                || self.has(Mutation::ResyncTogether))
             && term.membership.config().replicas.contains(NAMES[node]);
-        let hello = can_call.then_some(Hello {
+        let link = &term.links[node];
+        let hello = can_call.then(|| Hello {
             position: caller.state.position,
-            baseline: term.links[node].baseline,
+            baseline: link.baseline,
             is_pristine: term.is_pristine,
+            former: term.former.filter(|_| !link.was_in_sync).map(|it| it.0),
+            is_required: term.requires(node),
         })?;
-        cached(("admit", &target.state, node, primary, &hello), || {
-            let answer = target.state.admit(NAMES[node], NAMES[primary], &hello);
-            let (state, admission) = answer.ok()?;
-            Some((Shared::new(state), admission))
-        })
+        let since = target.bitmap.map(|it| it.0);
+        cached(
+            ("admit", &target.state, node, primary, &hello, since),
+            || {
+                let answer = target
+                    .state
+                    .admit(NAMES[node], NAMES[primary], &hello, since);
+                let (state, admission) = answer.ok()?;
+                let is_vouched_for = target.state.is_vouched_for(&hello, admission);
+                Some((Shared::new(state), admission, is_vouched_for))
+            },
+        )
     }
 
     fn hello(&mut self, primary: Id, node: Id) {
-        let (state, admission) = self.admission(primary, node).expect("the step is enabled");
+        let (state, admission, is_vouched_for) =
+            self.admission(primary, node).expect("the step is enabled");
+        let (term, mut bitmap) = (self.term(primary).clone(), self.machines[node].bitmap);
+        if let (Some(own), Some(former), Admission::Reconcile | Admission::Bitmap) =
+            (&mut bitmap, term.former, admission)
+        {
+            own.1 |= former.1;
+            self.term(primary).links[node].marked = own.1;
+        }
+        self.term(primary).take_turn(node);
         if admission == Admission::InSync {
-            self.machines[node].is_continuous = true;
+            bitmap = Some(term.bitmap());
             self.term(primary).confirm(node, state.position);
         } else {
             self.term(primary).links[node].connection = Connection::Resyncing(admission);
         }
-        self.machines[node].state = state;
-        self.machines[node].has_expired = false;
+        if admission == Admission::Reconcile {
+            let term = self.term(primary);
+            term.change_membership("reconcile", Membership::reconcile, node);
+            if !term.membership.is_reconciling(NAMES[node]) {
+                term.doubt(node);
+            }
+        }
+        let machine = &mut self.machines[node];
+        machine.is_continuous |= is_vouched_for;
+        (machine.state, machine.bitmap, machine.has_expired) = (state, bitmap, false);
         self.history.note(Event::Admitted(admission));
     }
 
@@ -304,10 +378,14 @@ impl World {
         let term = self.term(primary);
         let link = &mut term.links[node];
         let blocks = match link.connection {
-            Connection::Resyncing(Admission::Incremental) => link.dirty,
-            _ => Writes::MAX,
+            Connection::Resyncing(Admission::Compare) => Writes::MAX,
+            _ => link.dirty | link.marked,
         };
-        link.connection = Connection::Resynced;
+        link.is_checkpoint_due = link.is_reconciling();
+        link.connection = match link.is_reconciling() {
+            true => Connection::Reconciled,
+            false => Connection::Resynced,
+        };
         link.unflushed = term.pending;
         let copied = self.machines[primary].image & blocks;
         self.machines[node].image = (self.machines[node].image & !blocks) | copied;

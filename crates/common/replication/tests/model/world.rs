@@ -18,6 +18,8 @@ pub const SCHEDULE_STEPS: usize = 400;
 pub type Id = usize;
 /// A set of writes. Each write has its own bit, and its own block.
 pub type Writes = u8;
+/// A write-intent bitmap: its `since`, and its blocks.
+pub type Bitmap = (Position, Writes);
 
 #[derive(Debug, Clone, PartialEq, Hash)]
 pub struct World {
@@ -28,10 +30,11 @@ pub struct World {
     /// The replicas of the goal.
     pub placement: [bool; 3],
     pub should_stop: bool,
+    pub should_seal: bool,
     pub late_report: Option<(Id, Shared<Report>)>,
     pub late_config: Option<(Id, Shared<Record>)>,
     pub backup: Option<Shared<Record>>,
-    pub snapshot: Option<(Id, Shared<ReplicaState>, Writes)>,
+    pub snapshot: Option<(Id, Shared<ReplicaState>, Writes, Option<Bitmap>)>,
     pub budget: Budget,
     pub history: History,
     pub mutation: Option<Mutation>,
@@ -44,6 +47,7 @@ pub struct Machine {
     pub image: Writes,
     /// The image as of its last flush.
     pub durable: Writes,
+    pub bitmap: Option<Bitmap>,
     pub incarnation: Incarnation,
     pub is_continuous: bool,
     /// Whether this process has had a config from the leader.
@@ -62,6 +66,8 @@ pub enum Mutation {
     SkipDistrust,
     StayContinuous,
     TrustStoredConfig,
+    SkipBitmap,
+    ResyncTogether,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -82,6 +88,7 @@ impl World {
             revision: 1,
             placement: [true, true, copies == 3],
             should_stop: false,
+            should_seal: false,
             late_report: None,
             late_config: None,
             backup: None,
@@ -140,6 +147,7 @@ impl Machine {
             state: Shared::new(state),
             image,
             durable: image,
+            bitmap: None,
             incarnation: Incarnation(0),
             is_continuous: false,
             is_informed: false,

@@ -14,6 +14,8 @@ use std::sync::Arc;
 pub(super) struct NodeState {
     /// It is Ready and not suspected.
     pub(super) is_healthy: bool,
+    /// Its agent is not heard. One that shuts its node down still follows orders.
+    pub(super) is_silent: bool,
     pub(super) is_capable: bool,
     pub(super) is_cordoned: bool,
     pub(super) labels: BTreeMap<Arc<str>, Arc<str>>,
@@ -24,9 +26,11 @@ impl Summary for NodeState {
     fn of(object: &Object) -> Result<Self, DecodeError> {
         let node: Node = object.content()?;
         let is_healthy = node.is_true("Ready") && !node.is_true("Suspected");
+        let is_silent = node.has_status("Ready", "Unknown") || node.is_true("AgentSilent");
         let spec = node.spec.unwrap_or_default();
         Ok(Self {
             is_healthy,
+            is_silent,
             is_capable: is_capable(object),
             is_cordoned: spec.unschedulable == Some(true),
             labels: object.meta.labels.clone(),

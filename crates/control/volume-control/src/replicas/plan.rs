@@ -287,6 +287,7 @@ impl Step<'_> {
             replicas: record.config().replicas.clone(),
             candidates: Vec::new(),
             should_stop: record.switchover.is_some(),
+            should_seal: switchover::is_stranded(workload, record, capacity),
         };
         if !self.has_primary() {
             goal.candidates = placement::candidates(workload, record, capacity, self.now);

@@ -12,7 +12,9 @@ use pontoon_objects::internal::replication::{self, SWITCHING};
 use pontoon_objects::volumes::owner;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Stop};
-use pontoon_replication::internal::{NODE_REPLICATES, Phase, ReplicaSummary, SUMMARY, Summary};
+use pontoon_replication::internal::{
+    Condition, NODE_REPLICATES, Phase, ReplicaSummary, SUMMARY, Summary,
+};
 use pontoon_scheduler::volumes::{among, only_node};
 use pontoon_state::Key;
 use pontoon_successors::internal::pods::replacement;
@@ -164,6 +166,8 @@ fn summary(step: &Step<'_>) -> Summary {
         let is_current = config.current.contains(node);
         let replica = ReplicaSummary {
             is_current,
+            is_inconsistent: (record.protocol.reports.get(node))
+                .is_some_and(|it| it.state.condition == Condition::Inconsistent),
             resync: record
                 .progress
                 .resyncs

@@ -112,6 +112,23 @@ pub(super) fn automatic(
     })
 }
 
+/// Whether the volume should leave a primary that gets no orders, because its agent is gone. Pods
+/// that may still run keep it, until somebody evicts them or asks for a switchover.
+pub(super) fn is_stranded(
+    workload: &Workload<'_>,
+    record: &ReplicatedVolume,
+    capacity: &mut Capacity,
+) -> bool {
+    let primary = &record.config().primary;
+    let is_evicted = || {
+        let pods = workload.pods_on(primary);
+        !pods.is_empty() && pods.iter().all(|it| it.meta().deleting)
+    };
+    NodeState::get(workload.view, primary).is_silent
+        && (record.switchover.is_some() || is_evicted())
+        && !targets(workload, record, capacity).is_empty()
+}
+
 /// Whether another primary might let a pod start, or a drain end.
 pub(super) fn is_due(workload: &Workload<'_>, record: &ReplicatedVolume) -> bool {
     let (primary, mut pods) = (&record.config().primary, workload.successors.iter());

@@ -8,7 +8,7 @@ use super::{plan, reboot, task};
 use pontoon_api::volume::{CLAIMS, VOLUMES, local};
 use pontoon_objects::internal::replication::{ReplicatedVolume, SWITCHING};
 use pontoon_objects::volumes::left_on;
-use pontoon_replication::internal::Activity::{Connected, Expired, Primary, Stopped};
+use pontoon_replication::internal::Activity::{Connected, Expired, Primary, Silent, Stopped};
 use pontoon_replication::internal::{
     Epoch, FORCE_PRIMARY, NODE_REPLICATES, Phase, REPLICATE, ReplicaNote, SWITCH_TO, Wait,
 };
@@ -71,6 +71,51 @@ fn a_failover_moves_the_volume_and_removes_its_pod_before_the_node_is_suspected(
     stage.pod("x", Some("a"));
     stage.wait(0);
     assert!(stage.get("pods", "db").is_null());
+}
+
+#[test]
+fn a_primary_without_its_agent_keeps_the_volume_until_a_move_or_an_eviction() {
+    let requests: [fn(&Stage); 2] = [
+        |it| it.annotate("x", SWITCH_TO, "b"),
+        |it| {
+            it.set(
+                "pods",
+                "db",
+                "/metadata/deletionTimestamp",
+                "2027-01-15T08:00:00Z",
+            )
+        },
+    ];
+    for request in requests {
+        let stage = Stage::serving("abc");
+        stage.set("nodes", "a", "/status/conditions/0/status", "Unknown");
+        stage.wait(3600);
+        assert_eq!(stage.config("x").phase, Phase::Serving);
+        request(&stage);
+        stage.wait(0);
+        assert_eq!(stage.config("x").phase, Phase::Sealed);
+        stage.report("x", "bc", Silent);
+        assert_eq!(stage.summary().wait, Some(Wait::Lease("a".into())));
+        stage.report("x", "b", Expired);
+        assert_eq!(stage.summary().primary.unwrap(), "b");
+    }
+}
+
+#[test]
+fn a_primary_is_not_sealed_off_without_a_successor_or_while_it_shuts_down() {
+    for (current, ready) in [("a", "Unknown"), ("abc", "False")] {
+        let stage = Stage::serving("abc");
+        stage.sync("x", current);
+        stage.set("nodes", "a", "/status/conditions/0/status", ready);
+        stage.set(
+            "pods",
+            "db",
+            "/metadata/deletionTimestamp",
+            "2027-01-15T08:00:00Z",
+        );
+        stage.wait(60);
+        assert_eq!(stage.config("x").phase, Phase::Serving);
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
+use crate::transport::Resumption;
 use pontoon_replication::internal::{Hello, Phase};
 
 const BYTES: u64 = 8192;
@@ -19,7 +20,7 @@ async fn secondary() -> (tempfile::TempDir, Disk) {
         [0; BYTES as usize],
     )
     .unwrap();
-    StateFile::create(directory.path(), &ReplicaState::EMPTY).unwrap();
+    crate::state_file::create(directory.path(), &ReplicaState::EMPTY).unwrap();
     let disk = Disk::open(directory.path(), "b", Incarnation(1)).unwrap();
     disk.shared.lock().term = None;
     disk.run(|it| it.accept(config(1, Phase::Serving)))
@@ -46,11 +47,16 @@ async fn greet_in(
         position,
         baseline: None,
         is_pristine: false,
+        former: None,
+        is_required: false,
     };
     let greeting = Greeting {
         volume: "v".to_owned(),
         bytes,
         hello,
+        takes_tickets: true,
+        bitmap: None,
+        resumes: None,
     };
     Ok(disk
         .run(move |it| it.admit(caller, &greeting, confirmed))
@@ -125,4 +131,36 @@ async fn the_config_on_the_disk_alone_admits_nobody() {
         let rejection = greet_in(&disk, "a", BYTES, confirmed).await.unwrap_err();
         assert_eq!(rejection, Refusal::WrongTerm.into());
     }
+}
+
+#[tokio::test]
+async fn only_a_newer_attempt_resumes_and_only_a_session_without_a_fault() {
+    let (_directory, disk) = secondary().await;
+    let old = greet(&disk, "a", BYTES).await.unwrap();
+    let ticket = disk.shared.lock().ticket;
+    let resume = |caller, attempt| {
+        let asked = Resumption { ticket, attempt };
+        disk.shared.lock().resume(caller, Epoch(1), asked)
+    };
+    let new = resume("a", 2).unwrap();
+    assert!(resume("a", 1).is_none() && resume("c", 3).is_none());
+    assert!(!writes(&disk, old, 0).await && writes(&disk, new, 0).await);
+    assert!(!writes(&disk, new, BYTES).await);
+    assert!(resume("a", 3).is_none());
+}
+
+#[tokio::test]
+async fn the_padding_is_no_part_of_the_volume_and_is_zeros_when_it_becomes_one() {
+    let (directory, disk) = secondary().await;
+    let padding = disk.run(Files::pad).await.unwrap().unwrap();
+    disk.image
+        .write_direct(padding.bitmap(), &[1; BLOCK_BYTES])
+        .unwrap();
+    disk.run(Files::measure).await.unwrap();
+    assert_eq!(disk.shared.lock().bytes, BYTES);
+    disk.image.cached.set_len(1 << 20).unwrap();
+    disk.run(Files::measure).await.unwrap();
+    greet(&disk, "a", 1 << 20).await.unwrap();
+    let image = std::fs::read(directory.path().join(crate::image::NAME)).unwrap();
+    assert!(image.iter().all(|it| *it == 0));
 }

@@ -1,13 +1,16 @@
 //! The RAID 1, through sysfs (`Documentation/admin-guide/md.rst`). Its metadata is external, so md
-//! writes nothing of its own to the images.
+//! writes nothing of its own within the volume.
 //!
 //! md takes all members to be in sync for the whole term: a leg without a replica discards its
-//! writes and fails its reads. md's own recovery stays frozen, except within [`Array::sync`].
+//! writes. md's own recovery stays frozen, which also keeps mdadm's monthly check away.
 
 use super::{Owner, attribute, entries, loop_device, nbd, read, users, write};
+use crate::bitmap::region_bytes;
+use crate::image::{Padding, read_aligned};
 use crate::limits::{
-    DIRTY_PERCENT, KERNEL_BUSY_WAIT, KERNEL_POLL, RESYNC_MIN_KIB_PER_SECOND, SECTOR_BYTES,
+    BITMAP_PERIOD_SECONDS, DIRTY_PERCENT, KERNEL_BUSY_WAIT, KERNEL_POLL, SECTOR_BYTES,
 };
+use bytes::Bytes;
 use parking_lot::Mutex;
 use pontoon_replication::internal::Epoch;
 use rustix::fs::{Mode, OFlags};
@@ -31,16 +34,8 @@ pub(crate) struct Array {
     /// Whether the loop device bypasses the page cache.
     pub(crate) is_direct: bool,
     is_stopped: AtomicBool,
-    /// md does one of sync, growth and stop at a time.
+    /// md does one of drain, growth and stop at a time.
     turn: Mutex<()>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum SyncAction {
-    /// Copies from the local image to all legs.
-    Resync,
-    /// Compares all members.
-    Check,
 }
 
 impl Array {
@@ -48,12 +43,16 @@ impl Array {
     pub(crate) fn assemble(
         owner: Owner,
         term: Epoch,
-        bytes: u64,
+        (bytes, padding): (u64, Option<Padding>),
         legs: &[UnixStream],
     ) -> io::Result<Self> {
         let mut members = vec![loop_device::attach(&owner.image)?];
         for socket in legs {
-            members.push(nbd::connect(&owner, socket, bytes)?);
+            members.push(nbd::connect(
+                &owner,
+                socket,
+                padding.map_or(bytes, Padding::end),
+            )?);
         }
         let mut array = Self {
             name: format!("{}{:x}", owner.tag, term.0),
@@ -92,7 +91,6 @@ impl Array {
         self.set("array_state", "active")?;
         self.set("safe_mode_delay", 0)?;
         self.set("sync_action", "frozen")?;
-        self.set("sync_speed_min", RESYNC_MIN_KIB_PER_SECOND)?;
         self.set("fail_last_dev", 1)?;
         write(&attribute(&self.name, "bdi/max_ratio"), DIRTY_PERCENT)?;
         // Before Linux 6.2, the share counts only while the node has many dirty pages.
@@ -113,14 +111,49 @@ impl Array {
         self.set("resync_start", "none")
     }
 
+    /// Gives the offset at which md writes its bitmap from here on, if this kernel has one.
+    pub(crate) fn add_bitmap(
+        &self,
+        bytes: u64,
+        padding: Option<Padding>,
+    ) -> io::Result<Option<u64>> {
+        let Some(offset) = padding.map(Padding::bitmap) else {
+            return Ok(None);
+        };
+        let is_added = self.thawed(|| {
+            self.set("bitmap/metadata", "external")?;
+            self.set("bitmap/chunksize", region_bytes(bytes))?;
+            self.set("bitmap/time_base", BITMAP_PERIOD_SECONDS)?;
+            self.set(
+                "bitmap/location",
+                format_args!("+{}", offset / SECTOR_BYTES),
+            )
+        })?;
+        Ok(is_added.ok().map(|()| offset))
+    }
+
+    /// md changes no bitmap while its recovery is frozen. There is nothing to recover.
+    fn thawed<T>(&self, work: impl FnOnce() -> T) -> io::Result<T> {
+        self.set("sync_action", "idle")?;
+        let result = work();
+        self.set("sync_action", "frozen").map(|()| result)
+    }
+
     pub(crate) fn path(&self) -> PathBuf {
         Path::new("/dev").join(&self.name)
     }
 
-    /// Gives a function that tries to kill the volume's users. It waits neither for md nor for IO.
-    pub(crate) fn fence(&self) -> impl Fn() + use<> {
+    /// Gives a function that kills the volume's users. It waits neither for md nor for IO.
+    pub(crate) fn fence(&self) -> impl Fn() -> io::Result<()> + use<> {
         let array = attribute(&self.name, "");
-        move || drop(users::kill(&array))
+        move || {
+            users::kill(&array).or_else(|error| if array.exists() { Err(error) } else { Ok(()) })
+        }
+    }
+
+    /// Whether a container has the volume.
+    pub(crate) fn has_users(&self) -> bool {
+        users::has_any(&attribute(&self.name, ""))
     }
 
     fn at(&self, name: &str) -> PathBuf {
@@ -175,63 +208,44 @@ impl Array {
         self.set("suspend_lo", 0)
     }
 
-    /// Has md work on a range of bytes beside the pods' writes, and gives the bytes that differed.
-    pub(crate) fn sync(&self, action: SyncAction, range: Range<u64>) -> io::Result<u64> {
+    /// What the local disk cannot read, md reads from a leg and writes again. If that does not help,
+    /// it fails the member.
+    pub(crate) fn read(&self, bytes: Range<u64>) -> io::Result<Bytes> {
+        let flags = OFlags::RDONLY | OFlags::DIRECT | OFlags::CLOEXEC;
+        read_aligned(
+            &rustix::fs::open(self.path(), flags, Mode::empty())?.into(),
+            bytes,
+        )
+    }
+
+    /// Holds all writes back until [`Array::release`], and removes the bitmap.
+    ///
+    /// In Linux 6.12 a resize waits for the leg's requests, with a lock that a disconnect needs. If
+    /// the term ended then, both would wait for ever.
+    pub(crate) fn hold(&self, bytes: u64) -> io::Result<()> {
         let _turn = self.turn.lock();
-        let synced =
-            self.sync_sectors(action, range.start / SECTOR_BYTES..range.end / SECTOR_BYTES);
-        self.set("sync_action", "frozen")?;
-        self.set("resync_start", "none")?;
-        self.resume();
-        synced
-    }
-
-    fn sync_sectors(&self, action: SyncAction, sectors: Range<u64>) -> io::Result<u64> {
-        let (start, name) = match action {
-            SyncAction::Resync => ("resync_start", "resync"),
-            SyncAction::Check => ("sync_min", "check"),
-        };
-        self.set("sync_min", 0)?;
-        self.set("sync_max", sectors.end)?;
-        self.set(start, sectors.start)?;
-        self.set("sync_action", name)?;
-        while !self.has_reached(action, sectors.end)? {
-            self.check_members()?;
-            sleep(KERNEL_POLL);
-        }
-        self.check_members()?;
-        Ok(self.number("mismatch_cnt")?.unwrap_or(0) * SECTOR_BYTES)
-    }
-
-    /// md pauses at `sync_max`, and ends at the end of the array. It also shows `idle` until its
-    /// thread has begun a resync, so only the checkpoint proves a copy.
-    fn has_reached(&self, action: SyncAction, sector: u64) -> io::Result<bool> {
-        Ok(match action {
-            SyncAction::Resync => self.number("resync_start")?.is_none_or(|it| it >= sector),
-            SyncAction::Check => {
-                self.number("sync_completed")? >= Some(sector)
-                    || read(&self.at("sync_action"))? == "idle"
+        self.set("suspend_hi", bytes / SECTOR_BYTES)?;
+        match read(&self.at("bitmap/location")) {
+            Ok(location) if location != "none" => {
+                self.thawed(|| self.set("bitmap/location", "none"))?
             }
-        })
+            _ => Ok(()),
+        }
     }
 
-    fn number(&self, name: &str) -> io::Result<Option<u64>> {
-        Ok(read(&self.at(name))?
-            .split(' ')
-            .next()
-            .and_then(|it| it.parse().ok()))
-    }
-
-    pub(crate) fn grow(&self, bytes: u64) -> io::Result<()> {
+    /// Call it within [`Array::hold`].
+    pub(crate) fn grow(&self, bytes: u64, padding: Option<Padding>) -> io::Result<()> {
         let _turn = self.turn.lock();
         loop_device::follow_size(&self.members[0])?;
-        // In Linux 6.12 a resize waits for the leg's requests, with a lock that a disconnect needs.
-        // If the term ended then, both would wait for ever. So md holds the writes back.
-        self.set("suspend_hi", bytes / SECTOR_BYTES)?;
-        let resize = |leg: &String| nbd::resize(&self.owner, leg, bytes);
-        let resized = self.members[1..].iter().try_for_each(resize);
-        self.set("suspend_hi", 0).and(resized)?;
+        for leg in &self.members[1..] {
+            nbd::resize(&self.owner, leg, padding.map_or(bytes, Padding::end))?;
+        }
         self.set_size(bytes)
+    }
+
+    pub(crate) fn release(&self) -> io::Result<()> {
+        let _turn = self.turn.lock();
+        self.set("suspend_hi", 0)
     }
 
     /// Stops the array unless it is mounted or open, and tells whether it did.
@@ -256,7 +270,7 @@ pub(super) fn is_claimed(device: &Path) -> bool {
     rustix::fs::open(device, OFlags::EXCL | OFlags::CLOEXEC, Mode::empty()).is_err()
 }
 
-/// A process may have died within [`Array::grow`]. An array that never ran lacks the attribute.
+/// A process may have died within [`Array::hold`]. An array that never ran lacks the attribute.
 pub(super) fn release_writes(array: &Path) -> io::Result<()> {
     let end = array.join("md/suspend_hi");
     if read(&end).is_ok_and(|it| it != "0") {

@@ -2,7 +2,9 @@
 //! ioctls, such a device holds its requests when our end of the socket closes.
 
 use super::{Owner, attribute, devices, read, write};
-use crate::limits::{LEG_REQUESTS_COUNT, ORPHANED_LEG_SECONDS, REQUEST_BYTES, SECTOR_BYTES};
+use crate::limits::{
+    LEG_BUFFER_BYTES, LEG_REQUESTS_COUNT, ORPHANED_LEG_SECONDS, REQUEST_BYTES, SECTOR_BYTES,
+};
 use netlink_packet_core::{
     DecodeError, DefaultNla, Emitable, NLA_F_NESTED, NLM_F_ACK, NLM_F_REQUEST, NetlinkMessage,
     NetlinkPayload, Nla as _, NlasIterator, Parseable as _, ParseableParametrized,
@@ -10,6 +12,7 @@ use netlink_packet_core::{
 use netlink_packet_generic::ctrl::{GenlCtrl, GenlCtrlCmd, nlas::GenlCtrlAttrs};
 use netlink_packet_generic::{GenlFamily, GenlHeader, GenlMessage};
 use netlink_sys::{Socket, SocketAddr, protocols::NETLINK_GENERIC};
+use nix::sys::socket::{setsockopt, sockopt};
 use std::fmt::Debug;
 use std::io;
 use std::os::fd::AsRawFd as _;
@@ -41,6 +44,9 @@ struct Message {
 
 /// Makes a device that sends its requests to `socket`, and gives its name.
 pub(super) fn connect(owner: &Owner, socket: &UnixStream, bytes: u64) -> io::Result<String> {
+    // Without CAP_NET_ADMIN, the machine's limit applies.
+    setsockopt(socket, sockopt::SndBufForce, &LEG_BUFFER_BYTES)
+        .or_else(|_| setsockopt(socket, sockopt::SndBuf, &LEG_BUFFER_BYTES))?;
     let descriptor = DefaultNla::new(SOCK_FD, socket.as_raw_fd().to_ne_bytes().into());
     let attributes = vec![
         number(ATTR_SIZE_BYTES, bytes),
@@ -69,6 +75,8 @@ pub(super) fn connect(owner: &Owner, socket: &UnixStream, bytes: u64) -> io::Res
         &attribute(&name, "queue/max_sectors_kb"),
         REQUEST_BYTES >> 10,
     )?;
+    // A scheduler gives an interrupted request another tag. A change resets the number of requests.
+    write(&attribute(&name, "queue/scheduler"), "none")?;
     write(&attribute(&name, "queue/nr_requests"), LEG_REQUESTS_COUNT)?;
     Ok(name)
 }

@@ -10,6 +10,7 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::path::Path;
 use std::{fs, io};
 
+const PROCESSES: &str = "/proc";
 const OWN_MOUNTS: &str = "/proc/self/mountinfo";
 
 /// A line of `mountinfo`, with its escapes (proc(5)).
@@ -18,33 +19,58 @@ struct Mount<'a> {
     point: &'a [u8],
 }
 
-/// Sends SIGKILL to all users of an array in sysfs. One that waits for the volume stays,
-/// but never runs its program again.
+/// Sends SIGKILL to all users of an array in sysfs. One that waits for the volume stays, but never
+/// runs its program again. An error does not save the other processes; the first one is the result.
 pub(super) fn kill(array: &Path) -> io::Result<()> {
     let number = || read(&array.join("dev"));
-    let device = &number()?;
-    let (own, mut killed) = (fs::read(OWN_MOUNTS)?, HashSet::new());
+    let (device, mut killed, mut result) = (number()?, HashSet::new(), Ok(()));
     // A process may fork before it is reached.
     loop {
         let before = killed.len();
-        for entry in fs::read_dir("/proc")? {
-            let name = entry?.file_name();
-            if let Some(pid) = name.to_str().and_then(|it| Pid::from_raw(it.parse().ok()?))
-                && !killed.contains(&pid)
-                && is_user(&mounts_of(pid)?, &own, device)
-            {
-                // Once the array is gone, another volume may have its number.
-                number()?;
-                match kill_process(pid, Signal::KILL) {
-                    Ok(()) | Err(Errno::SRCH) => killed.insert(pid),
-                    Err(error) => return Err(error.into()),
-                };
-            }
+        for user in users(Path::new(PROCESSES), &device)? {
+            let outcome = match user {
+                Ok(pid) if killed.insert(pid) => {
+                    // Once the array is gone, another volume may have its number.
+                    number()?;
+                    match kill_process(pid, Signal::KILL) {
+                        Err(Errno::SRCH) => Ok(()),
+                        outcome => outcome.map_err(|error| of_process(pid, &error.into())),
+                    }
+                }
+                other => other.map(drop),
+            };
+            result = result.and(outcome);
         }
         if killed.len() == before {
-            return Ok(());
+            return result;
         }
     }
+}
+
+/// In doubt it has one.
+pub(super) fn has_any(array: &Path) -> bool {
+    let users =
+        read(&array.join("dev")).and_then(|it| Ok(users(Path::new(PROCESSES), &it)?.count()));
+    users.ok() != Some(0)
+}
+
+fn users(processes: &Path, device: &str) -> io::Result<impl Iterator<Item = io::Result<Pid>>> {
+    let own = fs::read(OWN_MOUNTS)?;
+    let judge = move |entry: io::Result<fs::DirEntry>| {
+        let entry = entry?;
+        let name = entry.file_name();
+        let Some(pid) = name.to_str().and_then(|it| Pid::from_raw(it.parse().ok()?)) else {
+            return Ok(None);
+        };
+        let table = mounts_of(&entry.path()).map_err(|error| of_process(pid, &error))?;
+        Ok(is_user(&table, &own, device).then_some(pid))
+    };
+    let judged = fs::read_dir(processes)?.map(judge);
+    Ok(judged.filter_map(Result::transpose))
+}
+
+fn of_process(pid: Pid, error: &io::Error) -> io::Error {
+    io::Error::other(format!("process {}: {error}", pid.as_raw_nonzero()))
 }
 
 /// Removing a mount point also ends the copies of its mount in other namespaces.
@@ -62,14 +88,14 @@ pub(super) fn unmount(device: &str) -> io::Result<()> {
 }
 
 /// Empty for a process that has ended. Its first thread may end before the others.
-fn mounts_of(pid: Pid) -> io::Result<Vec<u8>> {
+fn mounts_of(process: &Path) -> io::Result<Vec<u8>> {
     let has_ended = |error: &io::Error| {
         matches!(
             Errno::from_io_error(error),
             Some(Errno::NOENT | Errno::SRCH | Errno::INVAL)
         )
     };
-    let threads = match fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())) {
+    let threads = match fs::read_dir(process.join("task")) {
         Err(error) if has_ended(&error) => return Ok(Vec::new()),
         threads => threads?,
     };
@@ -117,6 +143,23 @@ mod tests {
         assert!(!uses(own));
         assert!(!uses(&own.replace("/agent", "/host/agent")));
         assert!(!uses("3 0 9:70 /data /var/lib/postgresql rw"));
+    }
+
+    #[test]
+    fn a_process_that_cannot_be_read_hides_no_other() -> io::Result<()> {
+        let processes = tempfile::tempdir()?;
+        for pid in 1..=9 {
+            let thread = processes.path().join(format!("{pid}/task/{pid}"));
+            fs::create_dir_all(&thread)?;
+            match pid % 3 {
+                0 => fs::create_dir(thread.join("mountinfo"))?,
+                _ => fs::write(thread.join("mountinfo"), "3 0 9:7 /data /db rw")?,
+            }
+        }
+        let (found, failed): (Vec<_>, Vec<_>) =
+            users(processes.path(), "9:7")?.partition(Result::is_ok);
+        assert_eq!((found.len(), failed.len()), (6, 3));
+        Ok(())
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use super::state::{Stage, State};
 use super::{Term, TermError};
+use crate::disk::Files;
 use crate::kernel::Array;
 use crate::limits::CHECKPOINT_PERIOD;
 use crate::wire::Request;
@@ -31,8 +32,7 @@ pub(super) async fn keep(term: &Term<'_>) -> Result<(), TermError> {
             return Ok(take(term, true).await?);
         }
         if let Some(bytes) = growth {
-            term.with_array(move |it| it.grow(bytes)).await?;
-            term.update(|state| state.bytes = bytes);
+            grow(term, bytes).await?;
         }
         if has_newcomer || (writes != covered && Instant::now() >= due) {
             take(term, false).await?;
@@ -42,10 +42,29 @@ pub(super) async fn keep(term: &Term<'_>) -> Result<(), TermError> {
     }
 }
 
+/// md's bitmap moves to the new end of the image.
+async fn grow(term: &Term<'_>, bytes: u64) -> io::Result<()> {
+    term.with_array(move |it| it.hold(bytes)).await?;
+    let padding = term.context.disk.run(Files::pad).await?;
+    let grow = move |array: &Array| {
+        array.grow(bytes, padding)?;
+        array.add_bitmap(bytes, padding)
+    };
+    let location = term.with_array(grow).await?;
+    term.update(|state| {
+        state.bytes = bytes;
+        state.intent.locate(location, bytes);
+    });
+    // Without a bitmap of md, the local disk must have ours before the next write.
+    term.context.disk.run(|it| it.require_health()).await?;
+    term.with_array(Array::release).await
+}
+
 /// The local disk comes first, so a replica that is ahead proves that the primary was rolled back.
 async fn take(term: &Term<'_>, is_clean: bool) -> io::Result<()> {
     let (position, legs) = term.update(|state| {
         (state.begun, state.is_pristine) = (state.begun.next(), false);
+        state.intent.begin_checkpoint();
         (state.begun, state.peers.len())
     });
     term.context
@@ -58,16 +77,25 @@ async fn take(term: &Term<'_>, is_clean: bool) -> io::Result<()> {
         }
     }))
     .await;
-    term.update(|state| state.finished = position);
+    term.update(|state| {
+        state.finished = position;
+        state.intent.finish_checkpoint(position);
+    });
     Ok(())
 }
 
 /// `None` if the replica has not confirmed it.
-async fn send(term: &Term<'_>, leg: usize, position: Position, is_clean: bool) -> Option<()> {
+pub(super) async fn send(
+    term: &Term<'_>,
+    leg: usize,
+    position: Position,
+    is_clean: bool,
+) -> Option<()> {
     let link = {
         let peer = &mut term.state.borrow_mut().peers[leg];
         let is_equal = matches!(peer.stage, Stage::Copied | Stage::InSync);
         let link = peer.link.clone().filter(|_| is_equal)?;
+        peer.has_whole_term = false;
         peer.unconfirmed.add(&std::mem::take(&mut peer.dirty));
         link
     };
@@ -80,7 +108,8 @@ async fn send(term: &Term<'_>, leg: usize, position: Position, is_clean: bool) -
         let peer = &mut state.peers[leg];
         if peer.has(&link) {
             (peer.baseline, peer.stage) = (Some(position), Stage::InSync);
-            peer.unconfirmed = Default::default();
+            (peer.unconfirmed, peer.repair) = Default::default();
+            peer.is_reconciling = false;
         }
     });
     Some(())

@@ -1,154 +1,146 @@
-//! Brings a replica up to date while pods write. Digests find what differs, md copies it, and
-//! digests confirm the copy.
+//! Brings a replica up to date while pods write, a few chunks at a time. Digests find what differs,
+//! and confirm its copy.
 //!
-//! The replica gets every write since it was attached. So a sector is either written on both sides,
-//! or constant on both, and equal digests prove a chunk equal whenever they were taken.
+//! A copy leaves out the sectors that the leg has sent since the last drain. All earlier writes are
+//! in the local image, and all later ones follow the copy on the same link.
 
-use super::Term;
-use super::chunks::{Chunks, Coverage};
-use super::link::{Link, LinkError};
+use super::comparison::Comparison;
+use super::link::LinkError;
 use super::peer::PeerError;
 use super::state::Stage;
-use crate::digest::{DIGEST_BYTES, digests};
-use crate::kernel::{Array, SyncAction};
-use crate::limits::{CHUNK_BYTES, COPY_ROUNDS_COUNT, DIGEST_CHUNKS_COUNT, SYNC_CHUNKS_COUNT};
+use crate::chunks::{Chunks, Coverage};
+use crate::image::is_unreadable;
+use crate::limits::{
+    COPY_REQUESTS_COUNT, COPY_ROUNDS_COUNT, COVERAGE_BYTES, DIGEST_CHUNKS_COUNT, REQUEST_BYTES,
+    TICK,
+};
 use crate::wire::Request;
+use bytes::Bytes;
+use futures::future::join_all;
 use std::ops::Range;
-use std::rc::Rc;
 use std::time::Instant;
-
-/// The percentages that each step shows.
-const COMPARING: Range<u8> = 0..30;
-const COPYING: Range<u8> = 30..90;
-const VERIFYING: Range<u8> = 90..100;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 struct Resync<'a> {
-    term: &'a Term<'a>,
-    leg: usize,
-    link: &'a Rc<Link>,
-    bytes: u64,
+    comparison: &'a Comparison<'a>,
+    /// How many writes of the copy may be ahead of a ping or of a pod's write.
+    window: usize,
 }
 
-pub(super) async fn run(
-    term: &Term<'_>,
-    leg: usize,
-    link: &Rc<Link>,
-    suspects: &Chunks,
-) -> Result<(), PeerError> {
-    let grown =
-        term.until(|it| Some(it.bytes).filter(|bytes| *bytes >= it.membership.config().bytes));
-    let resync = Resync {
-        term,
-        leg,
-        link,
-        bytes: grown.await,
-    };
+/// Works off the chunks that remain of the peer's repair.
+pub(super) async fn run(comparison: &Comparison<'_>) -> Result<(), PeerError> {
+    let term = comparison.term;
     // A write that the replica has missed may still be on its way to the local image.
-    resync.drain().await?;
-    let mut differing = resync.compare(suspects, COMPARING).await?;
-    for _ in 0..COPY_ROUNDS_COUNT {
-        if differing.bytes() > 0 {
-            resync.copy(&differing).await?;
-            differing = resync.verify(&differing).await?;
+    comparison.drain().await?;
+    let remaining = comparison.with_peer(|it| it.repair.as_ref().map(|it| it.remaining.clone()))?;
+    let mut resync = Resync {
+        comparison,
+        window: 1,
+    };
+    let remaining = remaining.unwrap_or_default();
+    for range in remaining.ranges(DIGEST_CHUNKS_COUNT, comparison.bytes) {
+        let (began, writes) = (Instant::now(), term.state.borrow().writes);
+        resync.repair(range).await?;
+        // Pods that write have the disks and the link to themselves for half of the time.
+        if term.state.borrow().writes != writes {
+            sleep(began.elapsed()).await;
         }
     }
-    if differing.bytes() > 0 {
-        return Err(PeerError::Differs);
-    }
-    resync.enter(Stage::Copied);
+    comparison.with_peer(|it| (it.stage, it.coverage) = (Stage::Copied, None))?;
+    term.update(|_| ());
     Ok(())
 }
 
 impl Resync<'_> {
-    fn enter(&self, stage: Stage) {
-        self.term.update(|state| {
-            let peer = &mut state.peers[self.leg];
-            if peer.has(self.link) {
-                peer.stage = stage;
+    async fn repair(&mut self, range: Range<u64>) -> Result<(), PeerError> {
+        let (comparison, mut chunks) = (self.comparison, Chunks::default());
+        chunks.mark(range);
+        let mut differing = comparison.sample(&chunks).await?.all;
+        for _ in 0..COPY_ROUNDS_COUNT {
+            for chunk in differing.ranges(1, comparison.bytes) {
+                self.copy(chunk).await?;
             }
-        });
-    }
-
-    /// The ranges of a step. Taking one shows the progress.
-    fn steps(
-        &self,
-        chunks: &Chunks,
-        longest: usize,
-        shown: Range<u8>,
-    ) -> impl Iterator<Item = Range<u64>> {
-        let (all, mut done) = (chunks.bytes(), 0);
-        chunks.ranges(longest, self.bytes).inspect(move |range| {
-            self.enter(Stage::Resyncing(
-                shown.start + (done * shown.len() as u64 / all) as u8,
-            ));
-            done += range.end - range.start;
-        })
-    }
-
-    async fn drain(&self) -> Result<(), PeerError> {
-        self.term
-            .with_array(Array::drain)
-            .await
-            .map_err(PeerError::Resync)
-    }
-
-    async fn compare(&self, chunks: &Chunks, shown: Range<u8>) -> Result<Chunks, PeerError> {
-        let mut differing = Chunks::default();
-        for range in self.steps(chunks, DIGEST_CHUNKS_COUNT, shown) {
-            let (began, writes) = (Instant::now(), self.term.state.borrow().writes);
-            let (offset, length) = (range.start, (range.end - range.start) as u32);
-            let theirs = self.link.call(Request::Digests { offset, length });
-            let ours = digests(self.term.context.disk.image.clone(), offset, length).await;
-            let (ours, theirs) = (
-                ours.map_err(PeerError::Resync)?,
-                theirs.await.ok_or(LinkError::Closed)?,
-            );
-            let pairs = ours.chunks(DIGEST_BYTES).zip(theirs.chunks(DIGEST_BYTES));
-            for (start, (ours, theirs)) in range.step_by(CHUNK_BYTES as usize).zip(pairs) {
-                if ours != theirs {
-                    differing.mark(start..start + 1);
-                }
-            }
-            // Pods that write have the disks to themselves for half of the time.
-            if self.term.state.borrow().writes != writes {
-                tokio::time::sleep(began.elapsed()).await;
-            }
+            differing = comparison.verify(&differing).await?.all;
         }
-        Ok(differing)
+        chunks.remove(&differing);
+        comparison.with_peer(|it| it.advance(&chunks))?;
+        comparison.term.update(|_| ());
+        differing.is_empty().then_some(()).ok_or(PeerError::Differs)
     }
 
-    /// Digests cannot confirm a chunk that pods keep writing. So the leg must see every sector.
-    async fn copy(&self, chunks: &Chunks) -> Result<(), PeerError> {
-        for range in self.steps(chunks, SYNC_CHUNKS_COUNT, COPYING) {
-            let bytes = range.end - range.start;
-            self.term.state.borrow_mut().peers[self.leg].coverage =
-                Some(Coverage::new(range.clone()));
-            let copied = self
-                .term
-                .with_array(|it| it.sync(SyncAction::Resync, range));
-            copied.await.map_err(PeerError::Resync)?;
-            let mut state = self.term.state.borrow_mut();
-            state.resynced_bytes += bytes;
-            if !state.peers[self.leg]
-                .coverage
-                .take()
-                .ok_or(LinkError::Closed)?
-                .is_complete()
+    async fn copy(&mut self, chunk: Range<u64>) -> Result<(), PeerError> {
+        let comparison = self.comparison;
+        self.cover(&chunk).await?;
+        let data = self.read(chunk.clone()).await?;
+        let mut pieces = chunk.clone().step_by(REQUEST_BYTES as usize).peekable();
+        while pieces.peek().is_some() {
+            let (began, mut calls) = (Instant::now(), Vec::new());
+            while calls.len() < self.window
+                && let Some(start) = pieces.next()
             {
-                return Err(PeerError::Skipped);
+                let piece = start..chunk.end.min(start + u64::from(REQUEST_BYTES));
+                let gaps = comparison.with_peer(|it| Some(it.coverage.as_ref()?.gaps(piece)))?;
+                calls.extend(gaps.ok_or(LinkError::Closed)?.into_iter().map(|gap| {
+                    let [start, end] = [gap.start, gap.end].map(|it| (it - chunk.start) as usize);
+                    comparison.link.call(Request::Write {
+                        offset: gap.start,
+                        data: data.slice(start..end),
+                        is_fua: false,
+                    })
+                }));
             }
+            if join_all(calls).await.contains(&None) {
+                return Err(LinkError::Closed.into());
+            }
+            // A slow link or processor gets one request at a time.
+            self.window = match began.elapsed() < TICK / 4 {
+                true => COPY_REQUESTS_COUNT.min(2 * self.window),
+                false => 1,
+            };
         }
+        comparison.term.state.borrow_mut().resynced_bytes += chunk.end - chunk.start;
         Ok(())
     }
 
-    /// A chunk that is written during its comparison may differ for that moment, and is not counted.
-    async fn verify(&self, copied: &Chunks) -> Result<Chunks, PeerError> {
-        self.term.state.borrow_mut().peers[self.leg].touched = Some(Chunks::default());
-        self.drain().await?;
-        let mut differing = self.compare(copied, VERIFYING).await?;
-        self.drain().await?;
-        let touched = self.term.state.borrow_mut().peers[self.leg].touched.take();
-        differing.remove(&touched.unwrap_or_default());
-        Ok(differing)
+    /// Has the leg note its writes to this chunk, and to many that follow.
+    async fn cover(&self, chunk: &Range<u64>) -> Result<(), PeerError> {
+        let comparison = self.comparison;
+        let span = chunk.start..comparison.bytes.min(chunk.start + COVERAGE_BYTES);
+        let is_new = comparison.with_peer(|peer| {
+            let is_new = peer.coverage.as_ref().is_none_or(|it| !it.spans(chunk));
+            if is_new {
+                peer.coverage = Some(Coverage::new(span));
+            }
+            is_new
+        })?;
+        match is_new {
+            true => comparison.drain().await,
+            false => Ok(()),
+        }
+    }
+
+    /// What the local disk cannot read comes from a current replica, or that replica takes over.
+    async fn read(&self, chunk: Range<u64>) -> Result<Bytes, PeerError> {
+        let (term, range) = (self.comparison.term, chunk.clone());
+        let image = term.context.disk.image.clone();
+        let error = match spawn_blocking(move || image.read(range)).await {
+            Ok(Ok(data)) => return Ok(data),
+            Ok(Err(error)) if is_unreadable(&error) => error,
+            Ok(Err(error)) => return Err(PeerError::Resync(error)),
+            Err(panic) => return Err(PeerError::Resync(panic.into())),
+        };
+        let (has_copy, has_successor) = {
+            let state = term.state.borrow();
+            (state.synced_link().is_some(), state.has_successor())
+        };
+        if has_copy {
+            let healed = term.with_array(|it| it.read(chunk)).await;
+            Ok(term.or_end(healed).await)
+        } else if has_successor {
+            term.or_end(Err(error)).await
+        } else {
+            Err(PeerError::Unreadable(chunk.start))
+        }
     }
 }

@@ -17,6 +17,11 @@ use std::path::PathBuf;
 pub(super) const FILE: &str = "image";
 pub(super) const MOUNT_POINT: &str = "mount";
 
+/// Another node may have to check and mount the image, so the machine's defaults do not count. These
+/// are the features of e2fsprogs 1.46.
+const FEATURES: &str = "none,has_journal,ext_attr,resize_inode,dir_index,filetype,extent,64bit,flex_bg,\
+    sparse_super,large_file,huge_file,dir_nlink,extra_isize,metadata_csum";
+
 /// mke2fs's defaults: the size of a block group, and the bytes for each inode.
 const GROUP_BYTES: u64 = 128 << 20;
 const INODE_RATIO_BYTES: u64 = 16 << 10;
@@ -50,7 +55,9 @@ impl Image<'_> {
         // The layout for small file systems would not suit a volume that has grown. mkfs makes
         // holes where it wants zeros, so the space is reserved afterwards.
         let inodes = &inodes(bytes).to_string();
-        let arguments = ["-q", "-F", "-m", "0", "-T", "default", "-N", inodes, FILE];
+        let arguments = [
+            "-q", "-F", "-m", "0", "-T", "default", "-O", FEATURES, "-N", inodes, FILE,
+        ];
         let formatted = self.0.run("mkfs.ext4", &arguments);
         let error = match formatted.and_then(|_| self.mount()) {
             Err(error) => error,

@@ -3,9 +3,12 @@
 //! Only repairs that e2fsck calls safe are made. Others can drop files, so a person decides.
 
 use super::image::{FILE, Image};
-use super::one_line;
+use super::layout::mirror_directory;
+use super::{LocalVolumes, one_line};
 use crate::limits::{VOLUME_DETACH_WAIT, VOLUME_GONE_POLL};
 use crate::published;
+use pontoon_mirror::internal::Mirror;
+use pontoon_replication::internal::{Condition, Config};
 use pontoon_types::internal::suggest;
 use std::fs;
 use std::io;
@@ -14,6 +17,23 @@ use std::io;
 const DAMAGED: &str = "damaged";
 /// Beside the image after a repair, until an event has told of it. It has the words of e2fsck.
 const REPAIRED: &str = "repaired";
+
+impl LocalVolumes {
+    /// A replica that is forced in the middle of a resync gets a full check. Call it before its process
+    /// gets the config. It does not wait for the volume's lock.
+    pub(crate) fn heed_force(&self, name: &str, config: &Config) -> io::Result<()> {
+        let path = self.path(name)?;
+        let is_forced = Mirror::stored(&mirror_directory(&path)).is_ok_and(|it| {
+            let is_next = it.config.is_some_and(|it| it.term < config.term);
+            is_next && it.condition == Condition::Inconsistent
+        });
+        if is_forced {
+            fs::write(path.join(DAMAGED), "")?;
+            fs::File::open(path)?.sync_all()?;
+        }
+        Ok(())
+    }
+}
 
 impl Image<'_> {
     /// Mounts the image. A mount with errors is taken down first, which needs that no container
@@ -79,6 +99,12 @@ impl Image<'_> {
         let said = one_line(&[output.stdout, output.stderr].concat());
         let brief: String = said.chars().take(400).collect();
         let damaged = self.0.path.join(DAMAGED);
+        // An image of 0.3.0 has the defaults of the machine that made it. The kernel replays the
+        // journal too, and refuses features that it does not know.
+        if !is_forced && said.contains("has unsupported feature") {
+            tracing::warn!(image = %self.file().display(), said, "e2fsck is too old to check a volume");
+            return Ok(());
+        }
         // 1 and 2 say that errors were corrected (e2fsck(8)).
         let Some(code @ 0..=3) = output.status.code() else {
             let message = format!(

@@ -174,6 +174,27 @@ async fn a_shutdown_stops_the_process_and_keeps_the_data() {
 }
 
 #[tokio::test]
+async fn a_shutdown_waits_until_its_replica_is_not_current() {
+    let (node, mut assignment) = (Node::start(), led_by("b", 5));
+    assignment.config.current.insert("a".to_owned());
+    node.run_as(&assignment).await;
+    let mut dropped = std::pin::pin!(node.replicas.await_drops());
+    assert!(futures::poll!(&mut dropped).is_pending());
+    node.assign(Some(&led_by("b", 6)));
+    assert!(futures::poll!(dropped).is_ready());
+}
+
+#[tokio::test]
+async fn a_replica_that_is_forced_in_a_resync_is_marked_for_a_full_check() {
+    for (state, is_marked) in [(ReplicaState::EMPTY, true), (ReplicaState::SOURCE, false)] {
+        let node = Node::with_image(state.accept(&led_by("b", 5).config).as_ref());
+        node.run_as(&led_by("a", 7)).await;
+        let mark = node.volumes.process("v").unwrap().directory.join("damaged");
+        assert_eq!(mark.exists(), is_marked);
+    }
+}
+
+#[tokio::test]
 async fn only_the_present_session_confirms_a_config_and_gets_reports() {
     let is_confirmed = |it: &State| it.orders.as_ref().unwrap().is_confirmed;
     let node = Node::with_image(Some(&ReplicaState::SOURCE));

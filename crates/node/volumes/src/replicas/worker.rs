@@ -102,7 +102,7 @@ impl Worker {
         let (mut changes, mut metrics) = (self.desired.clone(), ReplicaMetrics::default());
         let (mut keys, mut read_at) = (self.node.servers.keys(), Instant::now());
         let mut unsynced: Option<Config> = None;
-        let mut logged = BTreeMap::<String, String>::new();
+        let (mut logged, mut fence_error) = (BTreeMap::<String, String>::new(), None);
         loop {
             if read_at.elapsed() >= REPLICA_KEYS_PERIOD {
                 (keys, read_at) = (self.node.servers.keys().or(keys), Instant::now());
@@ -122,9 +122,15 @@ impl Worker {
             let process = self.process.clone();
             let orders = self.orders(assignment, is_confirmed, keys.clone());
             let (name, epoch) = (self.name.clone(), config.epoch);
+            let is_promoted =
+                config.primary == self.node.config.node.as_str() && self.lacks(&config);
+            let promotion = is_promoted.then(|| config.clone());
             let synced = self.node.volumes.run(move |volumes| {
                 let admitted = volumes.admit_config(&name, epoch, is_confirmed);
                 admitted.map_err(io::Error::other)?;
+                if let Some(config) = promotion {
+                    volumes.heed_force(&name, &config)?;
+                }
                 process.sync(&orders?)
             });
             let synced = synced.await;
@@ -146,6 +152,15 @@ impl Worker {
             };
             let status = self.process.status();
             metrics.record(self.node.config.node.as_str(), status.as_ref());
+            if let Some(error) = status.as_ref().and_then(|it| it.fence_error.as_ref())
+                && fence_error.replace(error.clone()).as_ref() != Some(error)
+            {
+                tracing::error!(
+                    volume = self.name,
+                    error,
+                    "a process that may use a lost volume was not killed"
+                );
+            }
             let errors = status.map(|it| it.progress.errors).unwrap_or_default();
             for (node, error) in errors.iter().filter(|it| !logged.contains_key(it.0)) {
                 tracing::info!(volume = self.name, node, error, "a replica is disconnected");

@@ -116,7 +116,15 @@ impl ForcePromoteArgs {
             "every write that node {node} lacks is lost for good, also an acknowledged one. The other \
              replicas are overwritten when they return. Switch their machines off first."
         );
-        written::warn(console, &[warning]);
+        let mut warnings = vec![warning];
+        if summary.replicas[node].is_inconsistent {
+            warnings.push(format!(
+                "the replica on node {node} is in the middle of a resync. It mixes old and new blocks, so its \
+                 files can be damaged without a sign, or missing. Its file system is checked in full before a \
+                 pod gets it. Prefer another replica, or a backup."
+            ));
+        }
+        written::warn(console, &warnings);
         self.request
             .confirm(console, "Promote it, and accept the loss of data?")
             .await?;

@@ -26,6 +26,8 @@ fn connected(current: &str) -> (State, Instant) {
         config: config(1, current),
         position: Position::default(),
         clean: None,
+        former: None,
+        predecessor: None,
     };
     let now = Instant::now();
     let mut state = State::new(promotion, TIMING, now);
@@ -76,4 +78,77 @@ fn a_current_replica_without_a_leg_ends_the_term() {
         ..config(2, "abc")
     };
     assert_eq!(state.follow(&wider), Err(Deposed));
+}
+
+/// Of `a`, after a failover from `b`. `c` is current too.
+fn promoted() -> (State, Instant) {
+    let position = Position::default();
+    let intent = Intent {
+        position,
+        since: position,
+    };
+    let promotion = Promotion {
+        config: three(1, "abc"),
+        position,
+        clean: None,
+        former: Some((intent, Bitmap::new(position, &Chunks::default(), 0))),
+        predecessor: Some("b".into()),
+    };
+    let now = Instant::now();
+    (State::new(promotion, TIMING, now), now)
+}
+
+fn three(epoch: u64, current: &str) -> Config {
+    Config {
+        replicas: nodes("abc"),
+        ..config(epoch, current)
+    }
+}
+
+#[test]
+fn a_failover_waits_for_the_reconciliation_of_a_survivor_and_not_for_the_dead() {
+    let (mut state, now) = promoted();
+    assert_eq!(proposed(&mut state, now), None);
+    let peer = &mut state.peers[1];
+    (peer.link, peer.is_reconciling) = (Some(Rc::new(Link::new(now))), true);
+    peer.stage = Stage::Resyncing;
+    assert_eq!(proposed(&mut state, now), Some(nodes("ac")));
+    state.follow(&three(2, "ac")).unwrap();
+    assert_eq!(proposed(&mut state, now), None);
+    assert!(!state.is_offered);
+
+    // An earlier proposal drops it, so pods must not write on top of its mixed image.
+    state.follow(&three(3, "a")).unwrap();
+    state.settle(now);
+    assert!(state.is_offered && state.peers[1].link.is_none());
+}
+
+#[test]
+fn one_replica_is_resynced_at_a_time_until_it_is_current_or_stays_away() {
+    let (mut state, now) = promoted();
+    state.follow(&three(2, "a")).unwrap();
+    assert!(state.may_greet(0, now) && state.may_greet(1, now));
+    state.take_turn("b", now);
+    let late = now + TIMING.expiry + TICK;
+    assert!(state.may_greet(0, now) && !state.may_greet(1, now) && state.may_greet(1, late));
+    state.peers[0].error = Some(PeerError::Unreadable(0));
+    assert!(!state.may_greet(1, late));
+    state.follow(&three(3, "ab")).unwrap();
+    assert!(state.may_greet(1, now));
+}
+
+#[test]
+fn a_short_resync_does_not_wait_for_a_rebuild() {
+    let (mut state, now) = promoted();
+    state.follow(&three(2, "a")).unwrap();
+    state.take_turn("b", now);
+    state.peers[1].baseline = Some(state.begun);
+    for is_full in [false, true] {
+        state.peers[0].repair = Some(Repair {
+            remaining: Chunks::default(),
+            done_bytes: 0,
+            is_full,
+        });
+        assert_eq!(state.may_greet(1, now), is_full);
+    }
 }

@@ -244,6 +244,7 @@ impl MirrorPort for FakeMirror {
             }),
             resynced_bytes: 0,
             fenced: Some("the lease is over".to_owned()),
+            fence_error: None,
         })
     }
 

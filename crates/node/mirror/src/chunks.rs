@@ -6,63 +6,92 @@ use std::ops::Range;
 
 /// It grows with the volume.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Chunks(FixedBitSet);
+pub(crate) struct Chunks(FixedBitSet);
 
 /// Which sectors of a range were written.
 #[derive(Debug)]
-pub(super) struct Coverage {
+pub(crate) struct Coverage {
     bytes: Range<u64>,
     sectors: FixedBitSet,
 }
 
 impl Coverage {
-    pub(super) fn new(bytes: Range<u64>) -> Self {
+    pub(crate) fn new(bytes: Range<u64>) -> Self {
         let sectors =
             FixedBitSet::with_capacity(((bytes.end - bytes.start) / SECTOR_BYTES) as usize);
         Self { bytes, sectors }
     }
 
-    pub(super) fn mark(&mut self, written: &Range<u64>) {
-        let Range { start, end } = self.bytes;
-        let sector = |byte: u64| ((byte.clamp(start, end) - start) / SECTOR_BYTES) as usize;
-        self.sectors
-            .insert_range(sector(written.start)..sector(written.end));
+    pub(crate) fn mark(&mut self, written: &Range<u64>) {
+        self.sectors.insert_range(self.sectors_of(written));
     }
 
-    pub(super) fn is_complete(&self) -> bool {
-        self.sectors.is_full()
+    pub(crate) const fn spans(&self, bytes: &Range<u64>) -> bool {
+        self.bytes.start <= bytes.start && bytes.end <= self.bytes.end
+    }
+
+    /// The parts of a range that were not written.
+    pub(crate) fn gaps(&self, bytes: Range<u64>) -> Vec<Range<u64>> {
+        let mut gaps: Vec<Range<u64>> = Vec::new();
+        for sector in self.sectors_of(&bytes).filter(|it| !self.sectors[*it]) {
+            let start = self.bytes.start + sector as u64 * SECTOR_BYTES;
+            match gaps.last_mut() {
+                Some(last) if last.end == start => last.end += SECTOR_BYTES,
+                _ => gaps.push(start..start + SECTOR_BYTES),
+            }
+        }
+        gaps
+    }
+
+    fn sectors_of(&self, bytes: &Range<u64>) -> Range<usize> {
+        let Range { start, end } = self.bytes;
+        let sector = |byte: u64| ((byte.clamp(start, end) - start) / SECTOR_BYTES) as usize;
+        sector(bytes.start)..sector(bytes.end)
     }
 }
 
 impl Chunks {
-    pub(super) fn all(bytes: u64) -> Self {
+    pub(crate) fn all(bytes: u64) -> Self {
         let mut all = Self::default();
         all.mark(0..bytes);
         all
     }
 
     /// Adds the chunks that a range of bytes touches.
-    pub(super) fn mark(&mut self, bytes: Range<u64>) {
+    pub(crate) fn mark(&mut self, bytes: Range<u64>) {
         let end = bytes.end.div_ceil(CHUNK_BYTES) as usize;
         self.0.grow(end);
         self.0
             .insert_range((bytes.start / CHUNK_BYTES) as usize..end);
     }
 
-    pub(super) fn add(&mut self, other: &Self) {
+    pub(crate) fn contains(&self, bytes: &Range<u64>) -> bool {
+        let mut chunks = bytes.start / CHUNK_BYTES..bytes.end.div_ceil(CHUNK_BYTES);
+        chunks.all(|it| self.0.contains(it as usize))
+    }
+
+    pub(crate) fn is_subset(&self, other: &Self) -> bool {
+        self.0.is_subset(&other.0)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_clear()
+    }
+
+    pub(crate) fn add(&mut self, other: &Self) {
         self.0.union_with(&other.0);
     }
 
-    pub(super) fn remove(&mut self, other: &Self) {
+    pub(crate) fn remove(&mut self, other: &Self) {
         self.0.difference_with(&other.0);
     }
 
-    pub(super) fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.0.count_ones(..) as u64 * CHUNK_BYTES
     }
 
     /// The set as ranges of bytes below `size`, each of at most `longest` chunks.
-    pub(super) fn ranges(&self, longest: usize, size: u64) -> impl Iterator<Item = Range<u64>> {
+    pub(crate) fn ranges(&self, longest: usize, size: u64) -> impl Iterator<Item = Range<u64>> {
         let mut chunks = self.0.ones().peekable();
         std::iter::from_fn(move || {
             let start = chunks.next()?;
@@ -81,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_unwritten_sector_leaves_a_range_uncovered() {
+    fn one_unwritten_sector_is_a_gap() {
         let mut coverage = Coverage::new(4096..4096 + CHUNK_BYTES);
         for written in [
             0..512,
@@ -91,9 +120,14 @@ mod tests {
         ] {
             coverage.mark(&written);
         }
-        assert!(!coverage.is_complete());
+        assert!(
+            coverage
+                .gaps(4096..CHUNK_BYTES)
+                .into_iter()
+                .eq(Some(8192..8704))
+        );
         coverage.mark(&(8192..8704));
-        assert!(coverage.is_complete());
+        assert!(coverage.gaps(4096..CHUNK_BYTES).is_empty());
     }
 
     #[test]
