@@ -72,7 +72,7 @@ impl Cluster {
         self.extract(node, &image)?;
         let block = |file: &str, block: u64, device: &str| {
             let request = format!("bmap {file} {block}");
-            let output = pontoon_launcher::run(command("debugfs -R").args([&request, device]))?;
+            let output = pontoon_launcher::run(command("debugfs -c -R").args([&request, device]))?;
             anyhow::Ok(output.trim().parse::<u64>()?)
         };
         Ok(block("/replica/image", block(file, 0, &image)?, &audited_disk())? * BLOCK_BYTES)

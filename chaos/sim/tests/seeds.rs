@@ -104,6 +104,11 @@ fn overlapping_mistakes_cost_no_data_and_the_run_repeats() {
 }
 
 #[test]
+fn of_two_restores_to_one_node_the_successful_one_gets_the_room() {
+    passes(&simulate(&["--sort=mistakes", "--from=1865", "--seeds=1"]));
+}
+
+#[test]
 fn each_flaw_of_target_and_nodes_breaks_its_invariant() {
     for (flaw, invariant) in [
         ("prunes-snapshot", "backups are complete"),

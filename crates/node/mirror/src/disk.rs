@@ -159,7 +159,10 @@ impl Files {
 
     /// Notices a larger image. The size counts only when it is durable.
     pub(crate) fn measure(&mut self) -> io::Result<()> {
-        let bytes = self.image.bytes(self.file.contents().padding)?;
+        // After a rollback, a replica of 0.3.0 takes its padding for growth, and the volume may follow.
+        let least = self.state().config.as_ref().map_or(0, |it| it.bytes);
+        let padding = self.file.contents().padding.filter(|it| least <= it.start);
+        let bytes = self.image.bytes(padding)?;
         if bytes != self.shared.lock().bytes {
             self.sync()?;
             self.shared.lock().bytes = bytes;

@@ -35,8 +35,7 @@ pub(crate) const LEG_REQUESTS_COUNT: usize = 16;
 pub(crate) const REQUEST_BYTES: u32 = 128 << 10;
 /// The requests in flight that a leg can be tuned to.
 const LEG_REQUESTS_MAX_COUNT: usize = 128;
-/// A leg's socket takes all of them, so no send waits. Before Linux 6.14, a signal in that wait can
-/// make the kernel send half a request twice.
+/// A socket of this size takes all of them, so no send waits.
 pub(crate) const LEG_BUFFER_BYTES: usize = (LEG_REQUESTS_MAX_COUNT + 1) * REQUEST_BYTES as usize;
 /// Unanswered requests on a connection: those of the leg, a bitmap for each, and our own.
 pub(crate) const REQUESTS_COUNT: usize = 3 * LEG_REQUESTS_MAX_COUNT;

@@ -85,7 +85,7 @@ pub(crate) async fn serve(
     let mut legs = select_all(legs);
     let owner = context.owner.clone();
     let assembly = spawn_blocking(move || {
-        let array = Array::assemble(owner, number, (bytes, padding), &kernels)?;
+        let array = Array::assemble(owner, number, (bytes, padding), kernels)?;
         io::Result::Ok((array.add_bitmap(bytes, padding)?, array))
     });
     let assembled = tokio::select! {
@@ -111,6 +111,7 @@ pub(crate) async fn serve(
         term.watch().boxed_local(),
         checkpoint::keep(term).boxed_local(),
         term.watch_agent().boxed_local(),
+        term.watch_schedulers().boxed_local(),
         scrub::keep(term, is_unclean).boxed_local(),
     ]);
     tasks.select_next_some().await
@@ -223,6 +224,14 @@ impl Term<'_> {
             {
                 return Err(TermError::Abandoned);
             }
+        }
+    }
+
+    /// It has a task of its own, because a change of the scheduler holds its attribute for long.
+    async fn watch_schedulers(&self) -> Result<(), TermError> {
+        loop {
+            self.with_array(Array::heed_schedulers).await?;
+            sleep(TICK).await;
         }
     }
 

@@ -2,7 +2,7 @@
 //! operations name the node and the pods, so a new leader keeps the same room.
 
 use super::{Scheduling, key};
-use pontoon_objects::internal::operation::{self, Operation, claim_key};
+use pontoon_objects::internal::operation::{self, Operation, claim_key, precedence};
 use pontoon_scheduler::{Decision, PendingPod, Wake};
 use pontoon_state::{Change, Key, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +12,7 @@ use std::sync::Arc;
 pub(super) struct Arrivals {
     /// Whether a record has changed since they were read.
     pub(super) is_stale: bool,
+    /// By their precedence.
     groups: Vec<Arrival>,
     /// The index of the group of each PVC.
     by_claim: BTreeMap<Key, usize>,
@@ -36,6 +37,7 @@ impl Scheduling {
     pub(super) fn read_arrivals(&mut self, view: &View) {
         let mut groups = Operation::groups(view);
         groups.retain(|it| !it[0].1.pods.is_empty() && !it[0].1.destination().is_empty());
+        groups.sort_by_cached_key(|it| precedence(view, it));
         let groups = Vec::from_iter(groups.iter().map(|group| {
             let pods = group[0].1.pods.iter();
             Arrival {
@@ -67,6 +69,7 @@ impl Scheduling {
     }
 
     /// Places pods. One that arrives goes first and alone, so that only it sees the kept room.
+    /// It also sees that of later groups, or two that have chosen one node would keep each other out.
     pub(super) fn place_with_arrivals(&mut self, batch: &[PendingPod]) -> Vec<Decision> {
         if self.arrivals.groups.is_empty() {
             return self.place_batch(batch);
@@ -78,9 +81,15 @@ impl Scheduling {
                 others.push(pod.clone());
                 continue;
             };
-            self.reserve_for(at, 1);
+            let groups = &self.arrivals.groups;
+            let later = (at + 1..groups.len()).filter(|it| groups[*it].node == groups[at].node);
+            let later = later.map(|it| (it, groups[it].pods.len()));
+            let spared = Vec::from_iter(later.chain([(at, 1)]));
+            spared
+                .iter()
+                .for_each(|(it, pods)| self.reserve_for(*it, *pods));
             decisions.extend(self.place_batch(std::slice::from_ref(pod)));
-            self.reserve_for(at, 0);
+            spared.iter().for_each(|(it, _)| self.reserve_for(*it, 0));
         }
         decisions.extend(self.place_batch(&others));
         decisions

@@ -386,6 +386,33 @@ pub fn awaited_pods<'g>(view: &View, group: &'g [Member]) -> &'g [Pod] {
     first.pods.get(present.count()..).unwrap_or_default()
 }
 
+/// Two groups can choose one node at the same moment. The one with less gets the room, both when a
+/// group is checked and when its pods are scheduled.
+#[must_use]
+pub fn precedence(view: &View, group: &[Member]) -> (Precedence, String) {
+    let (path, first) = &group[0];
+    let precedence = match first.stage {
+        Stage::Done if first.waiting.is_empty() => Precedence::Promised,
+        Stage::Done => Precedence::Refused,
+        _ if first.has_stopped_pods(view, path) => Precedence::Stopped,
+        _ => Precedence::Running,
+    };
+    (precedence, path.clone())
+}
+
+/// How much a group depends on the room for its pods.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Precedence {
+    /// It has reported success.
+    Promised,
+    /// Its pods cannot run elsewhere.
+    Stopped,
+    /// It can still choose another node, or give up.
+    Running,
+    /// It has reported that its pods do not fit.
+    Refused,
+}
+
 /// Whether a move or a return keeps the pods of a PVC from starting.
 #[must_use]
 pub fn is_stopped(claim: &PersistentVolumeClaim) -> bool {

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume, Pod, Toleration};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::volume::{self, local};
 use pontoon_objects::internal::operation::{
-    Member, Operation, Purpose, Stage, awaited_pods, claim_key, split,
+    Member, Operation, Purpose, awaited_pods, claim_key, precedence, split,
 };
 use pontoon_objects::internal::replication::{REPLICAS, is_capable};
 use pontoon_objects::internal::{find_readable, has_label, readable};
@@ -210,17 +210,10 @@ impl<'a> Placement<'a> {
         Ok(node)
     }
 
-    /// Why the destination of a group does not take its pods. Two groups can choose one node at the
-    /// same moment, so of those whose pods still run, the name decides.
+    /// Why the destination of a group does not take its pods, beside those with more [`precedence`].
     pub fn misfit(&mut self, demand: Demand<'_>) -> Option<String> {
         let (view, node) = (self.view, demand.group[0].1.destination());
-        let order = |group: &[Member]| {
-            let (path, it) = &group[0];
-            (
-                it.stage != Stage::Done && !it.has_stopped_pods(view, path),
-                path.clone(),
-            )
-        };
+        let order = |group| precedence(view, group);
         let others = self
             .groups
             .iter()

@@ -126,7 +126,7 @@ pub(super) fn is_stranded(
     };
     NodeState::get(workload.view, primary).is_silent
         && (record.switchover.is_some() || is_evicted())
-        && !targets(workload, record, capacity).is_empty()
+        && (targets(workload, record, capacity).iter()).any(|it| it != primary)
 }
 
 /// Whether another primary might let a pod start, or a drain end.

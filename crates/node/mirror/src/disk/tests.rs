@@ -164,3 +164,16 @@ async fn the_padding_is_no_part_of_the_volume_and_is_zeros_when_it_becomes_one()
     let image = std::fs::read(directory.path().join(crate::image::NAME)).unwrap();
     assert!(image.iter().all(|it| *it == 0));
 }
+
+#[tokio::test]
+async fn a_volume_that_has_grown_by_the_padding_of_another_replica_fits() {
+    let (_directory, disk) = secondary().await;
+    let bytes = disk.run(Files::pad).await.unwrap().unwrap().end();
+    let grown = Config {
+        bytes,
+        ..config(2, Phase::Serving)
+    };
+    disk.run(|it| it.accept(grown)).await.unwrap();
+    disk.run(Files::measure).await.unwrap();
+    greet(&disk, "a", bytes).await.unwrap();
+}

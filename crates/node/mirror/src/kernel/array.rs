@@ -29,7 +29,9 @@ pub(crate) struct Array {
     name: String,
     /// The loop device, then the legs.
     members: Vec<String>,
-    /// Their attribute `state`, which each flush reads.
+    /// The kernel's ends of the legs.
+    legs: Vec<UnixStream>,
+    /// The members' attribute `state`, which each flush reads.
     states: Vec<File>,
     /// Whether the loop device bypasses the page cache.
     pub(crate) is_direct: bool,
@@ -44,10 +46,10 @@ impl Array {
         owner: Owner,
         term: Epoch,
         (bytes, padding): (u64, Option<Padding>),
-        legs: &[UnixStream],
+        legs: Vec<UnixStream>,
     ) -> io::Result<Self> {
         let mut members = vec![loop_device::attach(&owner.image)?];
-        for socket in legs {
+        for socket in &legs {
             members.push(nbd::connect(
                 &owner,
                 socket,
@@ -59,6 +61,7 @@ impl Array {
             owner,
             is_direct: loop_device::is_direct(&members[0])?,
             members,
+            legs,
             states: Vec::new(),
             is_stopped: AtomicBool::new(false),
             turn: Mutex::default(),
@@ -149,6 +152,12 @@ impl Array {
         move || {
             users::kill(&array).or_else(|error| if array.exists() { Err(error) } else { Ok(()) })
         }
+    }
+
+    /// A rule of udev may give the legs an IO scheduler at any time.
+    pub(crate) fn heed_schedulers(&self) -> io::Result<()> {
+        let mut legs = self.members[1..].iter().zip(&self.legs);
+        legs.try_for_each(|(name, socket)| nbd::heed_scheduler(name, socket))
     }
 
     /// Whether a container has the volume.

@@ -44,9 +44,6 @@ struct Message {
 
 /// Makes a device that sends its requests to `socket`, and gives its name.
 pub(super) fn connect(owner: &Owner, socket: &UnixStream, bytes: u64) -> io::Result<String> {
-    // Without CAP_NET_ADMIN, the machine's limit applies.
-    setsockopt(socket, sockopt::SndBufForce, &LEG_BUFFER_BYTES)
-        .or_else(|_| setsockopt(socket, sockopt::SndBuf, &LEG_BUFFER_BYTES))?;
     let descriptor = DefaultNla::new(SOCK_FD, socket.as_raw_fd().to_ne_bytes().into());
     let attributes = vec![
         number(ATTR_SIZE_BYTES, bytes),
@@ -75,10 +72,23 @@ pub(super) fn connect(owner: &Owner, socket: &UnixStream, bytes: u64) -> io::Res
         &attribute(&name, "queue/max_sectors_kb"),
         REQUEST_BYTES >> 10,
     )?;
-    // A scheduler gives an interrupted request another tag. A change resets the number of requests.
+    // Before Linux 6.14, a scheduler gives a request another tag if a signal interrupts its send, and
+    // the stream is lost. A change of the scheduler resets the number of requests.
     write(&attribute(&name, "queue/scheduler"), "none")?;
     write(&attribute(&name, "queue/nr_requests"), LEG_REQUESTS_COUNT)?;
     Ok(name)
+}
+
+/// If somebody has given the device a scheduler again, no send to its socket may wait. The large buffer
+/// is not the default, because the kernel fills it from its reserves when memory is scarce.
+pub(super) fn heed_scheduler(name: &str, socket: &UnixStream) -> io::Result<()> {
+    let schedulers = read(&attribute(name, "queue/scheduler"))?;
+    if schedulers.contains('[') && !schedulers.contains("[none]") {
+        // Without CAP_NET_ADMIN, the machine's limit applies.
+        setsockopt(socket, sockopt::SndBufForce, &LEG_BUFFER_BYTES)
+            .or_else(|_| setsockopt(socket, sockopt::SndBuf, &LEG_BUFFER_BYTES))?;
+    }
+    Ok(())
 }
 
 pub(super) fn resize(owner: &Owner, name: &str, bytes: u64) -> io::Result<()> {
