@@ -42,6 +42,8 @@ impl Cluster {
             machine.format((node == 0).then_some(&source))?;
             machines.push(machine);
         }
+        // All files are in memory.
+        fs::remove_dir_all(source)?;
         Ok(Self {
             machines,
             timing: options.timing(),
@@ -189,5 +191,6 @@ fn make_source(options: &Options) -> Result<String> {
     let image = format!("{disk}/replica/image");
     File::create(&image)?.set_len(options.volume_bytes())?;
     execute(&format!("{MKFS} -d {files} {image}"))?;
+    fs::remove_dir_all(files)?;
     Ok(disk)
 }

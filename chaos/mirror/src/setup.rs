@@ -42,7 +42,7 @@ impl Setup {
             "no kernel: run chaos/mirror/kernel.sh {}",
             kernel.display()
         );
-        mount_new("tmpfs", "tmpfs", SCRATCH, "")?;
+        mount_new("tmpfs", "tmpfs", SCRATCH, "size=75%")?;
         std::os::unix::fs::symlink(kernel, KERNEL)?;
         fs::create_dir(crate::guest::ROOT)?;
         fs::create_dir(LOCKS)?;
