@@ -13,8 +13,12 @@ if [ ! -e /etc/pontoon ]; then
   sed -i "s|^ExecStart=.*|ExecStart=sh -ec 'modprobe virtio_net; ip address add $address/24 dev eth0; ip link set eth0 up; ip route add default via $gateway'|" \
     /etc/systemd/system/address.service
 
-  # A link, so that a boot with another program is an upgrade.
-  ln -s /mnt/pontoon /usr/local/bin
+  # A reboot ends this script, which must not switch the machine off.
+  sed -i /Action=/d /etc/systemd/system/drill.service
+
+  program=/mnt/released
+  [ -e $program ] || program=/mnt/pontoon
+  ln -s $program /usr/local/bin/pontoon
   cp /mnt/deploy/systemd/*.service /etc/systemd/system
   install /mnt/deploy/uninstall.sh /usr/local/bin/pontoon-uninstall
   install -D -m 644 /mnt/deploy/systemd/updater.sh /usr/local/share/pontoon/updater.sh

@@ -2,6 +2,7 @@
 
 Each machine is a node at 10.77.0.1 and up. The first three also have a server at 10.77.0.101 and up. It shares the machine's
 power and network faults, but runs beside QEMU: emulated servers on a busy host miss their heartbeats.
+With fewer than three machines, the only server runs inside m1.
 
   machines.py up [COUNT]          boots m1, m2 and m3, or COUNT machines, and makes a cluster
   machines.py run COMMAND...      runs beside them at 10.77.0.254, with KUBECONFIG and `pontoon`
@@ -11,7 +12,8 @@ power and network faults, but runs beside QEMU: emulated servers on a busy host 
   machines.py unplug|plug m1      takes its network away, or gives it back
   machines.py down                ends all, and removes their files
 
-PONTOON_BIN names the program. TARGET has what `make guest target/fresh/disk` builds.
+PONTOON_BIN names the program. TARGET has what `make guest target/fresh/disk` builds. KERNEL is 6.1 or 6.12, and CPUS is
+the number of each machine's processors.
 """
 
 import os
@@ -31,9 +33,11 @@ HERE = Path(__file__).resolve().parent
 TARGET = Path(os.environ.get("TARGET", HERE / "../../target")).resolve()
 PROGRAM = Path(os.environ.get("PONTOON_BIN", TARGET / "release/pontoon")).resolve()
 FILES = TARGET / "failover"
+KERNEL = os.environ.get("KERNEL", "6.1")
 NAMESPACE = "pontoon-failover"
 OUTSIDE = "10.77.0.254"
 SERVERS = 3
+API_PORT = 6443
 PATIENCE_SECONDS = 600
 
 T = TypeVar("T")
@@ -43,15 +47,15 @@ class CommandError(Exception):
     """A command has failed. The message has its output."""
 
 
-def run(*command: str | Path) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False)
+def run(*command: str | Path, given: str = "") -> str:
+    done = subprocess.run(command, capture_output=True, text=True, input=given, check=False)
     if done.returncode:
         raise CommandError(f"{' '.join(map(str, command))}: {done.stdout}{done.stderr}")
     return done.stdout
 
 
-def wait_for(what: str, attempt: Callable[[], T | None]) -> T:
-    deadline, last = time.monotonic() + PATIENCE_SECONDS, ""
+def wait_for(what: str, attempt: Callable[[], T | None], seconds: float = PATIENCE_SECONDS) -> T:
+    deadline, last = time.monotonic() + seconds, ""
     while time.monotonic() < deadline:
         try:
             if found := attempt():
@@ -104,6 +108,16 @@ class Machine:
     def server_namespace(self) -> str:
         return f"{NAMESPACE}-{self.name}"
 
+    @property
+    def has_server(self) -> bool:
+        """Whether one runs beside QEMU."""
+        return (self.directory / "server").exists()
+
+    @property
+    def released(self) -> Path:
+        """A link to the older program, until the machine is upgraded."""
+        return self.directory / "released"
+
     def pids(self) -> list[int]:
         return [pid for name in ("qemu.pid", "server.pid") if (pid := Process(self.directory / name).pid())]
 
@@ -116,8 +130,12 @@ class Machine:
             raise CommandError(f"{self.name}: {script}: {output}")
         return output
 
-    def create(self) -> None:
+    def create(self, released: Path | None = None, shared: Path | None = None) -> None:
+        """The machine has the directory `shared` as /mnt/shared."""
         self.directory.mkdir()
+        if released:
+            self.released.symlink_to(released)
+        self.pack_files(shared)
         run("cp", "--sparse=always", TARGET / "fresh/disk", self.directory)
         run("ip", "tuntap", "add", self.name, "mode", "tap")
         run("ip", "netns", "add", self.server_namespace)
@@ -125,33 +143,46 @@ class Machine:
         for step in ("link set lo up", "link set eth0 up", f"address add {self.server_address}/24 dev eth0"):
             run("ip", "-n", self.server_namespace, *step.split())
 
-    def boot(self, *join: str) -> None:
+    def boot(self, bad_sector: int | None = None) -> None:
         if self.pids():
             raise CommandError(f"{self.name} runs already")
         self.plug()
-        if self.number <= SERVERS:
-            self.start_server(*join)
-        self.start_guest()
+        if self.has_server:
+            self.start_server()
+        self.start_guest(bad_sector)
 
     def start_server(self, *join: str) -> None:
-        command = ["nsenter", f"--net=/run/netns/{self.server_namespace}", str(PROGRAM), "server", *join]
-        command += [f"--data-dir={self.directory}/server", f"--listen={self.server_address}:6443"]
+        program = self.released.resolve() if self.released.exists() else PROGRAM
+        command = ["nsenter", f"--net=/run/netns/{self.server_namespace}", str(program), "server", *join]
+        command += [f"--data-dir={self.directory}/server", f"--listen={self.server_address}:{API_PORT}"]
         with (self.directory / "server.log").open("a") as log:
             server = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
         (self.directory / "server.pid").write_text(str(server.pid))
 
-    def start_guest(self) -> None:
-        self.pack_files()
+    def stop(self, file: str, number: signal.Signals = signal.SIGKILL) -> None:
+        """Ends the process of a pid file."""
+        process = Process(self.directory / file)
+        if pid := process.pid():
+            os.kill(pid, number)
+        wait_for(f"the end of {process.file}", lambda: not process.pid())
+
+    def start_guest(self, bad_sector: int | None = None) -> None:
+        disk, kernels = f"{self.directory}/disk", TARGET / "fresh"
+        if bad_sector is not None:
+            rule = f'[inject-error]\nevent = "read_aio"\niotype = "read"\nerrno = "5"\nsector = "{bad_sector}"\n'
+            (self.directory / "errors").write_text(rule)
+            disk = f"blkdebug:{self.directory}/errors:{disk}"
         kernel_flags = (
             "root=/dev/vda rw console=ttyS0 quiet norandmaps nokaslr mitigations=off cryptomgr.notests no_timer_check "
-            f"tsc=reliable init_on_alloc=0 net.ifnames=0 systemd.machine_id={self.number:032x}"
+            f"tsc=reliable init_on_alloc=0 net.ifnames=0 systemd.machine_id={self.number:032x} fsck.mode=skip noresume "
+            "systemd.default_timeout_start_sec=1h systemd.getty_auto=0 systemd.mask=getty.target"
         )
         run(
             TARGET / "guest/qemu",
             *("-nodefaults", "-no-user-config", "-display", "none", "-daemonize"),
-            *("-machine", "q35", "-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", "2048"),
-            *("-kernel", TARGET / "fresh/kernel", "-initrd", TARGET / "fresh/initramfs", "-append", kernel_flags),
-            *("-drive", f"file={self.directory}/disk,format=raw,if=virtio,cache=unsafe"),
+            *("-machine", "q35", "-accel", "tcg", "-cpu", "qemu64,+rdrand", "-m", "1280", "-smp", os.environ.get("CPUS", "1")),
+            *("-kernel", kernels / f"kernel-{KERNEL}", "-initrd", kernels / f"initramfs-{KERNEL}", "-append", kernel_flags),
+            *("-drive", f"file={disk},format=raw,if=virtio,cache=unsafe"),
             *("-drive", f"file={self.directory}/files.disk,format=raw,if=virtio,readonly=on"),
             *("-netdev", f"tap,id=link,ifname={self.name},script=no,downscript=no"),
             *("-device", f"virtio-net-pci,netdev=link,romfile=,mac=02:00:00:00:77:{self.number:02x}"),
@@ -159,10 +190,14 @@ class Machine:
             *("-pidfile", self.directory / "qemu.pid"),
         )
 
-    def pack_files(self) -> None:
+    def pack_files(self, shared: Path | None = None) -> None:
         files = self.directory / "files"
         shutil.copytree(HERE / "../../deploy", files / "deploy", dirs_exist_ok=True)
         shutil.copy(PROGRAM, files / "pontoon")
+        if self.released.exists():
+            shutil.copy(self.released, files)
+        if shared:
+            run("cp", "--archive", shared, files / "shared")
         shutil.copy(HERE / "inside.sh", files)
         (files / "identity").write_text(f"{self.name} {self.address} {OUTSIDE}\n")
         run("mke2fs", "-qF", "-t", "ext4", "-d", files, self.directory / "files.disk", "2G")
@@ -198,6 +233,24 @@ class Machine:
     def wait_for_shell(self) -> None:
         wait_for(f"the boot of {self.name}", lambda: self.shell("hostname"))
 
+    def serves_api(self) -> bool:
+        with socket.socket() as link:
+            link.settimeout(0.5)
+            return link.connect_ex((self.server_address if self.has_server else self.address, API_PORT)) == 0
+
+
+def machines() -> list[Machine]:
+    return [Machine(directory.name) for directory in sorted(FILES.glob("m[0-9]*"))]
+
+
+def pontoon(*words: str | Path, given: str = "") -> str:
+    """Runs a command through a server that is up."""
+    for machine in machines():
+        config = machine.directory / "kubeconfig"
+        if machine.pids() and config.exists() and machine.serves_api():
+            return run("timeout", str(2 * PATIENCE_SECONDS), "pontoon", f"--kubeconfig={config}", *words, given=given)
+    raise CommandError("no server is up")
+
 
 def enter() -> None:
     """Runs this program again in the machines' network, unless it is there."""
@@ -206,41 +259,84 @@ def enter() -> None:
         run("ip", "netns", "add", NAMESPACE)
     if not path.samefile("/proc/self/ns/net"):
         os.execvp("nsenter", ["nsenter", f"--net={path}", sys.executable, "-B", *sys.argv])
-    os.environ |= {"KUBECONFIG": str(FILES / "kubeconfig"), "PATH": f"{FILES}/bin:{os.environ['PATH']}:/usr/sbin"}
+    os.environ |= {"KUBECONFIG": str(FILES / "kubeconfig"), "PATH": f"{FILES}/bin:{os.environ['PATH']}:/usr/sbin", "HOME": str(FILES)}
 
 
 def token(role: str) -> str:
-    return wait_for("a token", partial(run, "pontoon", "cluster", "token", "create", "--role", role)).strip()
+    return wait_for("a token", partial(pontoon, "cluster", "token", "create", "--role", role)).strip()
 
 
-def up(count: int = SERVERS) -> list[Machine]:
+def first_url() -> str:
+    first = Machine("m1")
+    return f"https://{first.server_address if first.has_server else first.address}:{API_PORT}"
+
+
+def keep_kubeconfig(machine: Machine, text: str) -> None:
+    for directory in (FILES, machine.directory):
+        (directory / "kubeconfig").write_text(text)
+
+
+def join_servers(servers: list[Machine]) -> None:
+    """The first makes the cluster, unless its data directory has one."""
+    for machine in servers:
+        machine.plug()
+        machine.start_server(*(["--join", first_url(), "--token", token("server")] if machine.number > 1 else []))
+        keep_kubeconfig(machine, wait_for("a kubeconfig", (machine.directory / "server/admin.kubeconfig").read_text))
+
+
+def join_nodes(nodes: list[Machine]) -> None:
+    for machine in nodes:
+        machine.wait_for_shell()
+        settings = f"PONTOON_SERVER={first_url()} PONTOON_TOKEN={token('agent')}"
+        machine.shell(f"printf '%s\\n' {settings} >/etc/pontoon/agent.env; {enable('agent')}; sync")
+    for machine in nodes:
+        wait_for(machine.name, partial(pontoon, "wait", "--for=condition=Ready", f"node/{machine.name}"))
+
+
+def enable(role: str) -> str:
+    """`systemctl enable` would reload systemd, which takes long under emulation."""
+    return f"ln -s ../pontoon-{role}.service /etc/systemd/system/multi-user.target.wants; systemctl start pontoon-{role}"
+
+
+def up(count: int = SERVERS, released: Path | None = None, shared: Path | None = None) -> list[Machine]:
+    """With fewer than three machines, the only server runs inside m1."""
     (FILES / "bin").mkdir(parents=True)
-    (FILES / "bin/pontoon").symlink_to(PROGRAM)
+    (FILES / "bin/pontoon").symlink_to(released or PROGRAM)
     run("ip", "link", "set", "lo", "up")
     run("ip", "link", "add", "switch", "up", "address", "02:00:00:00:77:fe", "type", "bridge")
     run("ip", "address", "add", f"{OUTSIDE}/24", "dev", "switch")
-    machines = [Machine(f"m{number + 1}") for number in range(count)]
-    url = f"https://{machines[0].server_address}:6443"
-    for machine in machines:
-        machine.create()
-        machine.boot(*(["--join", url, "--token", token("server")] if 1 < machine.number <= SERVERS else []))
-        if machine.number <= SERVERS:
-            wait_for("a kubeconfig", partial(shutil.copy, machine.directory / "server/admin.kubeconfig", FILES / "kubeconfig"))
-    for machine in machines:
-        machine.wait_for_shell()
-        settings = f"PONTOON_SERVER={url} PONTOON_TOKEN={token('agent')}"
-        machine.shell(f"printf '%s\\n' {settings} >/etc/pontoon/agent.env; systemctl enable --now pontoon-agent; sync")
-    for machine in machines:
-        wait_for(machine.name, partial(run, "pontoon", "wait", "--for=condition=Ready", f"node/{machine.name}"))
-    return machines
+    nodes = [Machine(f"m{number + 1}") for number in range(count)]
+    for machine in nodes:
+        machine.create(released, shared)
+        machine.boot()
+    if count >= SERVERS:
+        join_servers(nodes[:SERVERS])
+    else:
+        for machine in nodes:
+            machine.wait_for_shell()
+            # The updater, which reboots a machine, takes no link for the program.
+            machine.shell("cp --remove-destination /mnt/pontoon /usr/local/bin")
+        nodes[0].shell(f"echo 'advertise: {nodes[0].address}' >>/etc/pontoon/server.yaml; {enable('server')}")
+        keep_kubeconfig(nodes[0], wait_for("a kubeconfig", partial(nodes[0].shell, "cat /var/lib/pontoon/admin.kubeconfig")))
+    join_nodes(nodes)
+    return nodes
+
+
+def clear() -> None:
+    """Leaves only the empty network."""
+    for machine in machines():
+        machine.kill()
+        # A namespace takes its links along only later.
+        for link in machine.links:
+            run("ip", "link", "delete", link)
+        run("ip", "netns", "delete", machine.server_namespace)
+    if FILES.exists():
+        run("ip", "link", "delete", "switch")
+        shutil.rmtree(FILES)
 
 
 def down() -> None:
-    for directory in FILES.glob("m[0-9]*"):
-        machine = Machine(directory.name)
-        machine.kill()
-        run("ip", "netns", "delete", machine.server_namespace)
-    shutil.rmtree(FILES, ignore_errors=True)
+    clear()
     run("ip", "netns", "delete", NAMESPACE)
 
 
@@ -248,7 +344,7 @@ def main() -> None:
     enter()
     match sys.argv[1:]:
         case ["up", *count]:
-            up(*map(int, count))
+            up(int(count[0]) if count else SERVERS)
         case ["run", program, *arguments]:
             os.execvp(program, [program, *arguments])
         case ["on", name, script]:

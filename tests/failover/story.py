@@ -11,25 +11,11 @@ import time
 import uuid
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from dataclasses import dataclass
 from functools import partial
 from itertools import pairwise
 
 from machines import HERE, TARGET, Machine, down, enter, run, up, wait_for
-
-pontoon = partial(run, "pontoon", "--namespace=shop")
-
-
-@dataclass(frozen=True)
-class Volume:
-    primary: str | None
-    is_whole: bool
-
-    @staticmethod
-    def read() -> "Volume":
-        summary = json.loads(pontoon("get", "pv", "-o", "jsonpath={.items[0].metadata.annotations.pontoon/replication}") or "{}")
-        current = [name for name, replica in summary.get("replicas", {}).items() if replica["isCurrent"]]
-        return Volume(summary.get("primary"), len(current) == summary.get("copies") and summary["degradedSince"] is None)
+from replicas import Volume, shop, wait_until_whole
 
 
 class Customer(threading.Thread):
@@ -85,13 +71,9 @@ def under_orders(step: str, gateway: Machine) -> Iterator[Customer]:
 
 
 def leader_of(machines: list[Machine]) -> Machine:
-    members = json.loads(pontoon("cluster", "status", "-o", "json"))["members"]
+    members = json.loads(shop("cluster", "status", "-o", "json"))["members"]
     [url] = (member["api"] for member in members if member["role"] == "leader")
     return next(machine for machine in machines if machine.server_address in url)
-
-
-def wait_until_whole() -> None:
-    wait_for("three current replicas", lambda: Volume.read().is_whole)
 
 
 def deploy() -> None:
@@ -100,7 +82,7 @@ def deploy() -> None:
     run("pontoon", "apply", "-f", HERE / "compose.yaml")
     # By default, a recovery first syncs each of a thousand files.
     setting = "ALTER SYSTEM SET recovery_init_sync_method = syncfs"
-    wait_for("PostgreSQL", partial(pontoon, "exec", "deploy/db", "--", "psql", "-h", "/tmp", "-c", setting, "postgres"))
+    wait_for("PostgreSQL", partial(shop, "exec", "deploy/db", "--", "psql", "-h", "/tmp", "-c", setting, "postgres"))
 
 
 def play(machines: list[Machine]) -> None:
@@ -109,7 +91,7 @@ def play(machines: list[Machine]) -> None:
     survivor = next(machine for machine in machines if machine != victim)
     for target in [survivor, victim] if Volume.read().primary == victim.name else [victim]:
         with under_orders("switchover", survivor):
-            pontoon("volume", "move", "data", "--to", target.name, "--yes")
+            shop("volume", "move", "data", "--to", target.name, "--yes")
         wait_until_whole()
 
     with under_orders("restart of the primary's agent", survivor) as customer:

@@ -1,17 +1,19 @@
 #!/usr/bin/env bash
-# image.sh DIRECTORY: makes the disk, kernel and initramfs of a fresh Debian 12 with systemd, from this
+# image.sh DIRECTORY: makes the disk of a fresh Debian 12 with systemd, and its two kernels, from this
 # machine's package sources. Needs root.
 set -euo pipefail
 mkdir -p "${1:?usage: image.sh DIRECTORY}"
 cd "$1"
 rm -rf --one-file-system root disk disk.new
 
-system=systemd-sysv,udev,dbus,linux-image-cloud-amd64,zstd,nftables,iproute2,e2fsprogs,ca-certificates,procps,curl
+kernels=linux-image-cloud-amd64,linux-image-6.12-cloud-amd64
+# mdadm is not needed, but its rules for udev see the arrays of replicated volumes.
+system=systemd-sysv,udev,dbus,zstd,nftables,iproute2,e2fsprogs,ca-certificates,procps,curl,mdadm
 # The machine has no network, so it is its own registry and ACME authority.
 outside=pebble,docker-registry,skopeo,busybox
 shopt -s nullglob
 # shellcheck disable=SC2016 # mmdebstrap gives the hook its $1.
-unshare --mount mmdebstrap --quiet --variant=minbase --include="$system,$outside" --dpkgopt=force-unsafe-io \
+unshare --mount mmdebstrap --quiet --variant=minbase --include="$kernels,$system,$outside" --dpkgopt=force-unsafe-io \
   --setup-hook='mkdir -p "$1/etc/apt/apt.conf.d" && cp /etc/apt/apt.conf.d/* "$1/etc/apt/apt.conf.d"' \
   bookworm root /etc/apt/sources.lis[t] /etc/apt/sources.list.d/debian.source[s]
 rm -f root/etc/apt/{sources.list,sources.list.d/*,apt.conf.d/*} root/etc/systemd/system/*.wants/{docker-registry.service,*.timer}
@@ -42,8 +44,10 @@ ExecStart=sh -c '/mnt/inside.sh 2>&1 | cat >/dev/ttyS1'
 END
 ln -s ../{address,drill}.service $systemd_units/multi-user.target.wants
 
-cp root/boot/vmlinuz-* kernel
-cp root/boot/initrd.img-* initramfs
+for version in 6.1 6.12; do
+  cp root/boot/vmlinuz-$version.* kernel-$version
+  cp root/boot/initrd.img-$version.* initramfs-$version
+done
 /sbin/mke2fs -q -t ext4 -d root disk.new 40G
 rm -rf --one-file-system root
 mv disk.new disk

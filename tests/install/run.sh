@@ -26,7 +26,7 @@ cp --sparse=always ../disk disk
 
 for boot in first second third; do
   timeout --foreground 1800 "$qemu" -nodefaults -no-user-config -display none -nic none -no-reboot \
-    -machine q35 -accel tcg -cpu qemu64,+rdrand -smp 2 -m 2048 -kernel ../kernel -initrd ../initramfs \
+    -machine q35 -accel tcg -cpu qemu64,+rdrand -smp 2 -m 2048 -kernel ../kernel-6.1 -initrd ../initramfs-6.1 \
     -append 'root=/dev/vda rw console=ttyS0 quiet panic=-1 norandmaps nokaslr mitigations=off cryptomgr.notests no_timer_check' \
     -drive file=disk,format=raw,if=virtio,cache=unsafe -drive file=files.disk,format=raw,if=virtio,readonly=on \
     -serial "file:console-$boot" -serial stdio </dev/null | tee -a report

@@ -213,5 +213,15 @@ test-install: needs-fresh-machine $(if $(DIST),,release) guest $(TARGET)/fresh/d
 test-failover: needs-build needs-node needs-python images guest $(TARGET)/fresh/disk $(TESTED)
 	TARGET=$(TARGET) python3 -B tests/failover/story.py
 
+.PHONY: replica-drills
+replica-drills: needs-build needs-node images guest $(TARGET)/fresh/disk $(TARGET)/drills/image.tar $(RCLONE) $(TESTED)
+	$(MAKE) $(OLD_PROGRAM)
+	for kernel in $(or $(KERNEL),6.1 6.12); do \
+	  KERNEL=$$kernel TARGET=$(TARGET) RCLONE=$(abspath $(RCLONE)) PONTOON_OLD_BIN=$(OLD_PROGRAM) python3 -B tests/failover/drills.py $(DRILLS) || exit; \
+	done
+
+$(TARGET)/drills/image.tar: tests/failover/database.sh tests/failover/ticker.c | images
+	tests/failover/database.sh $(TARGET)/images/db.tar $(@D)
+
 $(TARGET)/fresh/disk: tests/install/image.sh | needs-fresh-machine
 	tests/install/image.sh $(TARGET)/fresh
