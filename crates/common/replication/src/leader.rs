@@ -140,7 +140,10 @@ impl Record {
                 ..self.config.clone()
             }));
         }
-        if !matches!(report.activity, Activity::Expired | Activity::Stopped) {
+        // If the only candidate fails at each promotion, no lease of the others ever ends.
+        let is_over =
+            self.is_verified && self.newer_config().is_none() && self.has_primary_stopped();
+        if !is_over && !matches!(report.activity, Activity::Expired | Activity::Stopped) {
             return Err(ForceError::PrimaryAlive);
         }
         Ok(self.with(Config {

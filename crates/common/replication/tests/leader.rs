@@ -194,6 +194,14 @@ fn force_needs_a_dead_primary_and_takes_any_image() {
 }
 
 #[test]
+fn force_waits_for_no_lease_of_a_primary_that_has_stopped() {
+    let mut record = record(Phase::Sealed, &[("a", Stopped), ("b", Silent)]);
+    assert!(record.force("b", FRESH).is_ok());
+    record.is_verified = false;
+    assert_eq!(record.force("b", FRESH), Err(ForceError::PrimaryAlive));
+}
+
+#[test]
 fn a_record_survives_json() {
     let mut record = healthy();
     report(&mut record, "a").activity = Primary(Some(Proposal {

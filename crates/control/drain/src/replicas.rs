@@ -9,7 +9,7 @@ use pontoon_api::volume::{annotation, local};
 use pontoon_objects::internal::operation::volume_name;
 use pontoon_objects::internal::{Data, find_readable, readable};
 use pontoon_objects::volumes::owner;
-use pontoon_replication::internal::{SUMMARY, Summary};
+use pontoon_replication::internal::{ReplicaSummary, SUMMARY, Summary};
 use pontoon_state::{Key, Stored, View};
 use pontoon_successors::internal::pods::is_active;
 use pontoon_wire::internal::pontoon::v1::{DrainProgress, DrainRequest, DrainedReplica};
@@ -19,11 +19,36 @@ fn summary(volume: &PersistentVolume) -> Option<Summary> {
     (!summary.replicas.is_empty()).then_some(summary)
 }
 
+fn summary_of_claim(view: &View, claim: &Key) -> Option<Summary> {
+    summary(&find_readable(view, "", &volume_name(view.get(claim)?)?)?)
+}
+
 /// Also while its other replicas are not current.
 pub(crate) fn is_replicated(view: &View, claim: &Key) -> bool {
-    let name = view.get(claim).and_then(|it| volume_name(it));
-    name.and_then(|it| summary(&find_readable(view, "", &it)?))
-        .is_some()
+    summary_of_claim(view, claim).is_some()
+}
+
+/// Whether a node that takes pods has such a replica of the volume, and of each other that its pods on
+/// the drained node have.
+fn has_successor(
+    view: &View,
+    asked: &DrainRequest,
+    (claim, summary): (&str, &Summary),
+    counts: fn(&ReplicaSummary) -> bool,
+) -> bool {
+    let pods = view.of::<Pod>().on_node(&asked.node).filter(is_active);
+    let groups = pods
+        .map(claims)
+        .filter(|it| it.iter().any(|it| it.path() == claim));
+    let others = Vec::from_iter(
+        groups
+            .flatten()
+            .filter_map(|it| summary_of_claim(view, &it)),
+    );
+    summary.replicas.keys().any(|node| {
+        let mut all = others.iter().chain([summary]);
+        is_open(view, asked, node) && all.all(|it| it.replicas.get(node).is_some_and(counts))
+    })
 }
 
 /// Lists those that can leave the node.
@@ -57,7 +82,7 @@ pub(crate) fn check(
                 "no switchover of PVC {path} is awaited: pod {} does not move to another node",
                 pod.key().name
             ));
-        } else if summary.replicas.keys().any(|it| is_open(view, asked, it)) {
+        } else if has_successor(view, asked, (&path, &summary), |_| true) {
             progress.replicas.push(DrainedReplica {
                 volume: stored.key().name.to_string(),
                 claim: path,
@@ -69,7 +94,7 @@ pub(crate) fn check(
             ));
         } else {
             progress.failures.push(format!(
-                "PVC {path} has no replica on a node that takes pods: uncordon or start such a node, or leave its pods out with --pod-selector"
+                "PVC {path} has no replica on a node that takes pods and has their other volumes: uncordon or start such a node, or leave its pods out with --pod-selector"
             ));
         }
     }
@@ -83,10 +108,9 @@ pub(crate) fn follow(view: &View, asked: &DrainRequest, progress: &mut DrainProg
         let Some(summary) = find_readable(view, "", &it.volume).and_then(|it| summary(&it)) else {
             return false;
         };
-        let mut current = summary.replicas.iter().filter(|(_, it)| it.is_current);
         if let Some(primary) = summary.primary.as_ref().filter(|it| **it != asked.node) {
             it.primary.clone_from(primary);
-        } else if !current.any(|(node, _)| is_open(view, asked, node)) {
+        } else if !has_successor(view, asked, (&it.claim, &summary), |it| it.is_current) {
             waiting.push(format!(
                 "PVC {} waits for a current replica on another node",
                 it.claim

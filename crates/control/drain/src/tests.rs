@@ -200,3 +200,35 @@ async fn a_compose_service_stays_if_it_has_exited_or_cannot_move() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_pod_is_evicted_only_for_a_node_that_has_all_its_replicated_volumes() {
+    let volumes = json!([pvc_volume("data"), pvc_volume("log")]);
+    for (second, is_refused) in [("b", false), ("c", true)] {
+        let mut stage = Stage::new(false, |it| it.set("/spec/volumes", volumes.clone()));
+        stage.store.put(node("c"));
+        stage
+            .store
+            .put(pvc("n/log").set("/spec/volumeName", "other"));
+        let first = stage
+            .store
+            .value(&Key::new("persistentvolumes", "", "volume"))
+            .unwrap();
+        for (name, claim, node) in [("volume", "data", "b"), ("other", "log", second)] {
+            let current = json!({"isCurrent": true});
+            let summary =
+                json!({"copies": 2, "primary": "a", "replicas": {"a": current, node: current}});
+            stage.store.put(first.clone().with(json!({
+                "metadata": {"name": name, "uid": name, "annotations": {"pontoon/replication": summary.to_string()}},
+                "spec": {"claimRef": {"name": claim, "uid": claim}},
+            })));
+        }
+        let failures = stage.step().await.failures.concat();
+        assert_eq!(
+            failures.contains("has their other volumes"),
+            is_refused,
+            "{failures}"
+        );
+        assert_eq!(failures.is_empty(), !is_refused);
+    }
+}

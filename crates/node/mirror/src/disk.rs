@@ -157,6 +157,13 @@ impl Files {
         }
     }
 
+    pub(crate) fn require_image(&self) -> io::Result<()> {
+        match self.image.is_in(&self.directory)? {
+            true => Ok(()),
+            false => Err(io::Error::other("its image was deleted or replaced")),
+        }
+    }
+
     /// Notices a larger image. The size counts only when it is durable.
     pub(crate) fn measure(&mut self) -> io::Result<()> {
         // After a rollback, a replica of 0.3.0 takes its padding for growth, and the volume may follow.

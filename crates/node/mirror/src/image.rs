@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 pub(crate) const NAME: &str = "image";
@@ -65,6 +65,14 @@ impl Image {
             direct => direct?,
         };
         Ok(Self { cached, direct })
+    }
+
+    /// Whether the directory still has this file. One that was deleted takes writes, and keeps none.
+    pub(crate) fn is_in(&self, directory: &Path) -> io::Result<bool> {
+        match directory.join(NAME).metadata() {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            named => Ok(named?.ino() == self.cached.metadata()?.ino()),
+        }
     }
 
     /// Its size in whole blocks.

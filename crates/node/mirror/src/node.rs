@@ -57,6 +57,7 @@ async fn follow(context: &Context) -> Option<Promotion> {
         let should_probe = failed.is_some_and(|it| it.elapsed() > context.timing.expiry);
         let config = orders.borrow_and_update().config.clone();
         let step = disk.run(move |files: &mut Files| {
+            files.require_image()?;
             if should_probe {
                 files.probe()?;
             }

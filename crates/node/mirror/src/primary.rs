@@ -199,11 +199,16 @@ impl Term<'_> {
             // The config that ends the term is synced after the pods have ended.
             let mut trial = self.state.borrow().membership.clone();
             trial.follow(&config).map_err(|_| TermError::Deposed)?;
-            let copy = config.clone();
-            self.context
-                .disk
-                .run(move |it| it.measure().and_then(|()| it.accept(copy)))
-                .await?;
+            let (copy, has_successor) = (config.clone(), self.state.borrow().has_successor());
+            let step = move |files: &mut Files| {
+                // Without a successor, the open file is the only source for a resync.
+                if has_successor {
+                    files.require_image()?;
+                }
+                files.measure()?;
+                files.accept(copy)
+            };
+            self.context.disk.run(step).await?;
             self.update(|state| state.follow(&config))
                 .map_err(|_| TermError::Deposed)?;
             drop(timeout(CHECKPOINT_PERIOD, orders.changed()).await);

@@ -95,8 +95,17 @@ impl Replicated {
                             nodes.iter().any(|it| is_lost(look, it))
                         }
                     };
+                let has_error = |node| {
+                    summary
+                        .replicas
+                        .get(node)
+                        .is_some_and(|it| it.error.is_some())
+                };
+                let is_stuck =
+                    may_be_lost || (verdict.is_unhealthy() && nodes.iter().all(has_error));
                 with_nodes(look, verdict, &nodes)
                     .because(may_be_lost.then_some(Evidence::ReturnReplicas))
+                    .because(force_candidate(look, summary).filter(|_| is_stuck))
             }
             (None, None) => {
                 let verdict = self.interrupted(look, verdict, State::NoPrimary);
@@ -107,7 +116,9 @@ impl Replicated {
             ),
             (None, Some(primary)) if current(summary).all(|it| is_lost(look, it)) => {
                 let verdict = verdict.but(State::last_replica_down(primary));
-                with_nodes(look, verdict, current(summary)).because(Evidence::ReturnReplicas)
+                with_nodes(look, verdict, current(summary))
+                    .because(Evidence::ReturnReplicas)
+                    .because(force_candidate(look, summary))
             }
             // Only the replicas know whether the primary is dead, or just its agent.
             (None, Some(primary)) => {
@@ -149,8 +160,17 @@ impl Replicated {
                 .raise(level, State::replicas_missing(count, copies))
                 .began(self.since);
         }
+        let has_source = summary
+            .primary
+            .as_ref()
+            .is_some_and(|it| !is_lost(look, it));
         for (node, replica) in &summary.replicas {
-            verdict = verdict.because(replica.resync.map(|it| Evidence::resync(node, it)));
+            verdict = verdict.because(match replica.resync.filter(|_| has_source) {
+                Some(percent) => Some(Evidence::resync(node, percent)),
+                None => replica
+                    .is_inconsistent
+                    .then(|| Evidence::replica_inconsistent(node)),
+            });
             if let Some(error) = &replica.error {
                 verdict = verdict
                     .raise(Level::Notice, State::replica_failing(node))
@@ -277,6 +297,13 @@ fn awaited(wait: &Wait) -> (State, Nodes) {
         Wait::OlderDisk(it) => (State::replicas_outdated(names(it)), it.clone()),
         Wait::Unfit(it) => (State::replicas_unfit(names(it)), it.clone()),
     }
+}
+
+fn force_candidate(look: &Lookup<'_>, summary: &Summary) -> Option<Evidence> {
+    let usable =
+        (summary.replicas.iter()).filter(|it| !it.1.is_inconsistent && !is_lost(look, it.0));
+    let (node, _) = usable.max_by_key(|(_, it)| (it.error.is_none(), it.is_current))?;
+    Some(Evidence::force_candidate(node))
 }
 
 /// Points at the nodes that the volume waits for.

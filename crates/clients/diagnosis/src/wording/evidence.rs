@@ -245,6 +245,8 @@ codes! {
     DataNode(node) = "Its data is on node {node}.";
     Replicas(primary, current: Vec<String>) = "Its primary is on node {primary}. Its current replicas are on {}.", list(current);
     Resync(node, percent: u8) = "The resync of its replica on node {node} is at {percent}%.";
+    ReplicaInconsistent(node) = "Its replica on node {node} is inconsistent until a resync has ended.";
+    ForceCandidate(node) = "The replica on node {node} is crash-consistent, and so the best for `pontoon volume force-promote`. That loses any write which it lacks.";
     ReplicaError(node, error) = "Its replica on node {node}: {error}";
     ReplicaUnplaced = "A further replica needs a ready node that keeps replicas and has the disk space.";
     NodeKeepsNoReplicas(node, reason) = "Node {node} keeps no replicas{}.", after(": ", reason);

@@ -46,6 +46,52 @@ fn shortage(view: &View) -> Option<String> {
         (_, servers @ ..3) => Some(format!(
             "a replicated volume needs three servers to fail over, and this cluster has {servers}. If a server's machine fails while it has a replica, the volume stops on all nodes until that machine is back"
         )),
+        (2, _) => Some(
+            "only two nodes can keep replicas. While one of two replicas has a resync, the volume cannot fail over. A third node closes that gap".to_owned(),
+        ),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use crate::{Origin, Request, Target, User};
+    use pontoon_api::kinds;
+    use pontoon_fixtures::{Edit as _, Store as _, node, pvc, raise_level};
+    use pontoon_replication::internal::NODE_REPLICATES;
+    use pontoon_state::{Replica as _, Solo, level};
+    use pontoon_world::World;
+    use serde_json::json;
+
+    fn warnings(class: &str, nodes: usize, servers: usize) -> String {
+        let store = Solo::new();
+        for number in 0..nodes {
+            let labels = json!({"metadata": {"labels": {NODE_REPLICATES: "true"}}});
+            store.put(node(&format!("n{number}")).with(labels));
+        }
+        store.commit(raise_level(level::LEVEL));
+        let (_, member) = Member::all(&store.view()).next().unwrap();
+        for number in 2..=servers {
+            store.put_record(&number.to_string(), &member);
+        }
+        let claim = pvc("shop/data").set("/spec/storageClassName", class);
+        let request = Request::new(User::default(), Origin::Client, &World::real());
+        let kind = kinds::by_plural("", "v1", "persistentvolumeclaims").unwrap();
+        let (view, target) = (store.view(), Target::new(kind, "shop", "data"));
+        let review = Review::new(&view, &request, Operation::Create, &target, None);
+        let review = review.with_object(&claim, None, None);
+        validate(&review, Some(&claim)).unwrap();
+        review.into_warnings().concat()
+    }
+
+    #[test]
+    fn a_replicated_pvc_is_warned_of_what_a_small_cluster_lacks() {
+        assert!(warnings(CLASS, 1, 3).contains("needs two nodes"));
+        assert!(warnings(CLASS, 3, 2).contains("needs three servers"));
+        assert!(warnings(CLASS, 2, 3).contains("has a resync"));
+        assert_eq!(warnings(CLASS, 3, 3), "");
+        assert_eq!(warnings("another", 1, 1), "");
     }
 }

@@ -81,17 +81,20 @@ pub(super) fn replicas(
         return ranked.into_iter().take(copies).collect();
     }
     while nodes.len() < copies
-        && let Some(node) = newcomer(workload, record, &nodes)
+        && let Some(node) = newcomer(workload, record, &nodes, None)
     {
         nodes.insert(node);
     }
+    // Its pods are down until their volumes have a node in common.
+    let is_apart = !workload.siblings.is_empty()
+        && (workload.common_nodes(config).iter()).all(|it| error(view, record, it).is_some());
     for (lost, since) in &record.failing_since {
         let mut rest = nodes.clone();
-        if has_passed(*since, REBUILD_DELAY, now)
+        if (has_passed(*since, REBUILD_DELAY, now) || is_apart)
             && !config.current.contains(lost)
             && error(view, record, lost).is_some()
             && rest.remove(lost)
-            && let Some(node) = newcomer(workload, record, &rest)
+            && let Some(node) = newcomer(workload, record, &rest, None)
         {
             rest.insert(node);
             nodes = rest;
@@ -160,17 +163,17 @@ pub(super) fn is_patient(record: &ReplicatedVolume, now: i64) -> bool {
         .is_some_and(|it| !has_passed(it, CANDIDATE_PATIENCE, now))
 }
 
-/// Moves one replica to the nodes of the pod's leading volume: that with the most replicas, and
-/// then the last name. A pod can fail over only to a node that has all its volumes.
+/// Moves one replica to the nodes of the pod's next volume, in the order of their numbers of replicas
+/// and then of their names. A pod can fail over only to a node that has all its volumes.
 fn beside_sibling(workload: &Workload<'_>, record: &ReplicatedVolume) -> Option<Nodes> {
     let config = record.config();
-    let (name, leading) = workload
-        .siblings
-        .iter()
-        .max_by_key(|it| it.1.config().replicas.len())?;
+    let siblings = workload.siblings.iter();
+    let (_, leading) = siblings
+        .map(|(name, it)| ((it.config().replicas.len(), name.as_str()), it))
+        .filter(|it| it.0 > (config.replicas.len(), workload.name))
+        .min_by_key(|it| it.0)?;
     let goal = &leading.config().replicas;
-    let follows = (goal.len(), name.as_str()) > (config.replicas.len(), workload.name);
-    if !(follows && is_redundant(record) && is_redundant(leading)) {
+    if !(is_redundant(record) && is_redundant(leading)) {
         return None;
     }
     let mut nodes = config.replicas.clone();
@@ -180,13 +183,18 @@ fn beside_sibling(workload: &Workload<'_>, record: &ReplicatedVolume) -> Option<
             .difference(goal)
             .find(|it| **it != config.primary)?,
     );
-    let node = newcomer(workload, record, &nodes).filter(|it| goal.contains(it))?;
+    let node = newcomer(workload, record, &nodes, Some(goal))?;
     nodes.insert(node);
     Some(nodes)
 }
 
 /// The best node for a further replica. A busy one is awaited, because the choice lasts.
-fn newcomer(workload: &Workload<'_>, record: &ReplicatedVolume, beside: &Nodes) -> Option<String> {
+fn newcomer(
+    workload: &Workload<'_>,
+    record: &ReplicatedVolume,
+    beside: &Nodes,
+    among: Option<&Nodes>,
+) -> Option<String> {
     let view = workload.view;
     let rules = Vec::from_iter(workload.successors.iter().map(|it| NodeRules::of(&it.1)));
     let zones = Vec::from_iter(
@@ -197,7 +205,7 @@ fn newcomer(workload: &Workload<'_>, record: &ReplicatedVolume, beside: &Nodes) 
     let class = volume::class_of_volume(workload.volume);
     let class: StorageClass = find_readable(view, "", class).unwrap_or_default();
     let mut ranked = Vec::new();
-    for name in capable_nodes(view) {
+    for name in capable_nodes(view).filter(|it| among.is_none_or(|among| among.contains(*it))) {
         let node = NodeState::get(view, name);
         let taken = [beside, &record.config().replicas, &record.retired];
         let suits =
@@ -211,19 +219,21 @@ fn newcomer(workload: &Workload<'_>, record: &ReplicatedVolume, beside: &Nodes) 
             && is_tolerated
             && rules.iter().all(suits)
         {
-            let mut siblings = workload.siblings.values();
-            let rank = [
+            let siblings = workload.siblings.values();
+            let rank = (
                 record.replaced.contains(name),
-                !siblings.any(|it| it.config().replicas.contains(name)),
+                siblings
+                    .filter(|it| !it.config().replicas.contains(name))
+                    .count(),
                 node.zone().is_some_and(|it| zones.contains(&it)),
                 ReplicatedVolume::rebuilds_on(view, name) >= REBUILDS_PER_NODE,
-            ];
+            );
             ranked.push((rank, ReplicatedVolume::images_on(view, name), name));
         }
     }
     ranked.sort_unstable();
     let bytes = i64::try_from(record.bytes).unwrap_or(i64::MAX);
-    for ([has_image, .., is_busy], _, name) in ranked {
+    for ((has_image, .., is_busy), _, name) in ranked {
         if is_busy {
             break;
         }

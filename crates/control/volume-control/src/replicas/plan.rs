@@ -2,7 +2,7 @@
 
 use super::images;
 use super::images::{Pull, PullResults};
-use super::nodes::is_gone;
+use super::nodes::{NodeState, is_gone};
 use super::workload::{Capacity, Workload};
 use super::{finalizers, placement, publish, switchover};
 use crate::limits::{REPLICA_POLL, REPLICA_RETRY, RETIRED_REPLICAS};
@@ -15,8 +15,8 @@ use pontoon_objects::internal::trial::is_trial;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Stop};
 use pontoon_replication::internal::{
-    Config, Decision, Epoch, FORCE_PRIMARY, Goal, Nodes, Phase, REPLICATE, Record, Report, SUMMARY,
-    SWITCH_TO, Wait,
+    Config, Decision, Epoch, FORCE_PRIMARY, ForceError, Goal, Nodes, Phase, REPLICATE, Record,
+    Report, SUMMARY, SWITCH_TO, Wait,
 };
 use pontoon_state::records::Record as _;
 use pontoon_state::{Key, Object, View};
@@ -63,6 +63,17 @@ enum Obstacle {
     Directory,
     #[error("its node {0} cannot keep replicas")]
     Node(String),
+}
+
+/// Why a replica is not promoted by force.
+#[derive(Debug, thiserror::Error)]
+enum ForceRefusal {
+    #[error(
+        "node {0} is up and serves the volume. To give up the data there, switch that machine off first"
+    )]
+    Served(String),
+    #[error(transparent)]
+    Protocol(#[from] ForceError),
 }
 
 /// A record on its way to its next version.
@@ -126,7 +137,7 @@ pub(super) fn plan(
         )?;
         return Ok(Outcome::default());
     }
-    let before = record.config().clone();
+    let (before, was_degraded) = (record.config().clone(), record.degraded_since.is_some());
     let mut step = Step {
         workload: Workload::of(view, name, &volume),
         record,
@@ -150,7 +161,7 @@ pub(super) fn plan(
     if step.has_primary() {
         finalizers::release(draft, &step)?;
     }
-    Ok(step.outcome(&before))
+    Ok(step.outcome(&before, was_degraded))
 }
 
 /// Whether a conversion is no longer wanted, and cannot have begun. After any other failure, the
@@ -239,7 +250,7 @@ impl Step<'_> {
     fn advance(&mut self, capacity: &mut Capacity, pulls: &PullResults) {
         let volume = self.workload.volume;
         if let Some(node) = annotation(&volume.metadata, FORCE_PRIMARY) {
-            let forced = self.record.protocol.force(node, self.fresh_epoch());
+            let forced = self.force(node);
             self.answer(
                 FORCE_PRIMARY,
                 node,
@@ -279,6 +290,17 @@ impl Step<'_> {
             Decision::Wait(wait) => self.wait = Some(wait),
             Decision::Change(next) => self.change(next),
         }
+    }
+
+    /// A replica may have lost a primary that the servers still hear, and whose pods still write.
+    fn force(&self, node: &str) -> Result<Record, ForceRefusal> {
+        let (protocol, primary) = (&self.record.protocol, &self.record.config().primary);
+        let state = NodeState::get(self.workload.view, primary);
+        let is_up = state.is_healthy && !state.is_silent;
+        if self.has_primary() && is_up && placement::is_in_sync(&self.record, primary) {
+            return Err(ForceRefusal::Served(primary.clone()));
+        }
+        Ok(protocol.force(node, self.fresh_epoch())?)
     }
 
     fn goal(&self, capacity: &mut Capacity) -> Goal {
@@ -387,7 +409,7 @@ impl Step<'_> {
         record.switchover = None;
     }
 
-    fn outcome(&self, before: &Config) -> Outcome {
+    fn outcome(&self, before: &Config, was_degraded: bool) -> Outcome {
         let (workload, record) = (&self.workload, &self.record);
         if record.is_deleting {
             return Outcome::default();
@@ -399,10 +421,9 @@ impl Step<'_> {
             && (record.degraded_since.is_some()
                 || record.switchover.is_some()
                 || switchover::is_due(workload, record));
-        let siblings = workload
-            .siblings
-            .keys()
-            .filter(|_| record.config() != before);
+        let siblings = workload.siblings.keys().filter(|_| {
+            record.config() != before || record.degraded_since.is_some() != was_degraded
+        });
         Outcome {
             again: is_urgent
                 .then_some(REPLICA_POLL)

@@ -21,6 +21,9 @@ use pontoon_successors::internal::pods::replacement;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+const APART: &str =
+    "the pod cannot fail over to this node, which has no replica of another of its volumes";
+
 pub(super) fn replicated(
     draft: &mut Draft<'_>,
     current: &Current<'_>,
@@ -110,13 +113,20 @@ pub(super) fn withdrawn(
 /// The Event of a promotion, if the volume has a PVC.
 pub(super) fn event(step: &Step<'_>, cause: Cause, from: &str) -> Option<Value> {
     let (workload, to) = (&step.workload, &step.record.config().primary);
+    let report = step.record.protocol.reports.get(to);
+    let is_inconsistent = report.is_some_and(|it| it.state.condition == Condition::Inconsistent);
     let (kind, reason, rest) = match cause {
         Cause::Failover => ("Warning", "FailedOver", ", with all acknowledged writes"),
         Cause::Switchover => ("Normal", "SwitchedOver", ""),
+        Cause::Forced if is_inconsistent => (
+            "Warning",
+            "PrimaryForced",
+            " by force, in the middle of a resync; files may be damaged or missing without a sign",
+        ),
         Cause::Forced => (
             "Warning",
             "PrimaryForced",
-            " by force; writes that it lacked are lost",
+            " by force; any writes that it lacked are lost",
         ),
     };
     let claim = workload.view.get(workload.claim.as_ref()?)?;
@@ -162,7 +172,12 @@ fn edit_claim(
 fn summary(step: &Step<'_>) -> Summary {
     let (record, config) = (&step.record, step.record.config());
     let awaited = record.retired.iter().filter(|_| record.is_deleting);
+    let siblings = &step.workload.siblings;
+    let is_apart = !siblings.is_empty()
+        && siblings.values().all(|it| it.degraded_since.is_none())
+        && step.workload.common_nodes(config).len() < 2;
     let replicas = config.replicas.iter().chain(awaited).map(|node| {
+        let apart = (is_apart && *node != config.primary).then(|| APART.to_owned());
         let is_current = config.current.contains(node);
         let replica = ReplicaSummary {
             is_current,
@@ -174,7 +189,7 @@ fn summary(step: &Step<'_>) -> Summary {
                 .get(node)
                 .copied()
                 .filter(|_| !is_current),
-            error: placement::error(step.workload.view, record, node),
+            error: placement::error(step.workload.view, record, node).or(apart),
         };
         (node.clone(), replica)
     });

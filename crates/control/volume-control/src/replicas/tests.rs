@@ -10,7 +10,8 @@ use pontoon_objects::internal::replication::{ReplicatedVolume, SWITCHING};
 use pontoon_objects::volumes::left_on;
 use pontoon_replication::internal::Activity::{Connected, Expired, Primary, Silent, Stopped};
 use pontoon_replication::internal::{
-    Epoch, FORCE_PRIMARY, NODE_REPLICATES, Phase, REPLICATE, ReplicaNote, SWITCH_TO, Wait,
+    Epoch, FORCE_PRIMARY, NODE_REPLICATES, Phase, REPLICATE, ReplicaNote, ReplicaState, SWITCH_TO,
+    Wait,
 };
 use pontoon_state::records::Record as _;
 use pontoon_state::{Key, Replica as _};
@@ -185,6 +186,84 @@ fn a_switchover_evicts_gracefully_and_the_other_volume_of_the_pod_follows() {
     stage.report("y", "a", Stopped);
     stage.report("y", "bc", Expired);
     assert_eq!(stage.config("y").primary, "c");
+}
+
+/// `x` has its replicas on `ab` and `y` on `ac`, before one pod takes both.
+fn apart(change: impl FnOnce(&Stage)) -> Stage {
+    let stage = Stage::new("abc");
+    for name in ["x", "y"] {
+        stage.replicate_with(name, "2");
+    }
+    assert_eq!([stage.replicas("x"), stage.replicas("y")], ["ab", "ac"]);
+    change(&stage);
+    stage
+}
+
+#[test]
+fn the_volumes_of_a_pod_share_their_nodes_whatever_their_numbers_of_replicas() {
+    let stage = Stage::new("abc");
+    stage.pod("xyz", Some("a"));
+    for (name, copies) in [("z", "3"), ("x", "2"), ("y", "2")] {
+        stage.replicate_with(name, copies);
+    }
+    assert_eq!(stage.replicas("x"), stage.replicas("y"));
+
+    let stage = apart(|it| it.replicate("z"));
+    stage.pod("xyz", Some("a"));
+    stage.wait(0);
+    assert_eq!([stage.replicas("x"), stage.replicas("y")], ["ac", "ac"]);
+}
+
+#[test]
+fn volumes_that_cannot_come_together_say_so_and_are_rebuilt_at_once_after_a_failure() {
+    let stage = apart(|it| it.set("nodes", "c", "/spec/unschedulable", true));
+    stage.pod("xy", Some("a"));
+    stage.wait(0);
+    let error = stage.summary().replicas["b"].error.clone();
+    assert!(error.unwrap().contains("cannot fail over"));
+
+    stage.set("nodes", "a", "/status/conditions/0/status", "Unknown");
+    for (name, node) in [("x", "b"), ("y", "c")] {
+        stage.report(name, &node.repeat(2), Expired);
+        stage.pod("xy", None);
+        stage.sync(name, node);
+    }
+    assert_eq!(stage.replicas("y"), "bc");
+}
+
+#[test]
+fn force_takes_no_volume_from_a_primary_that_the_servers_hear() {
+    let stage = Stage::serving("ab");
+    stage.sync("x", "a");
+    let mut state = ReplicaState::EMPTY;
+    state.config = Some(stage.config("x"));
+    let mut note = running(stage.config("x"), Expired);
+    if let ReplicaNote::Running(report, _) = &mut note {
+        report.state = state;
+    }
+    stage.tell("x", "b", note);
+    stage.annotate("x", FORCE_PRIMARY, "b");
+    assert!(
+        stage
+            .summary()
+            .refusal
+            .unwrap()
+            .contains("a is up and serves")
+    );
+
+    stage.set("nodes", "a", "/status/conditions/0/status", "Unknown");
+    let mut volume = stage.get(VOLUMES, "x");
+    volume["metadata"]["annotations"][FORCE_PRIMARY] = json!("b");
+    stage.put(volume);
+    let outcome =
+        stage.run(|it| plan::plan(it, "x", &mut Capacity::default(), &PullResults::new()));
+    let event = outcome.promotion.unwrap().event.unwrap();
+    assert!(
+        event["message"]
+            .as_str()
+            .unwrap()
+            .contains("may be damaged")
+    );
 }
 
 #[test]

@@ -6,7 +6,7 @@ use pontoon_objects::internal::readable;
 use pontoon_objects::internal::replication::ReplicatedVolume;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::volumes::owner;
-use pontoon_replication::internal::Nodes;
+use pontoon_replication::internal::{Config, Nodes};
 use pontoon_scheduler::volumes::Need;
 use pontoon_scheduler::{Cluster, Decision};
 use pontoon_state::{Key, Stored, View};
@@ -84,6 +84,12 @@ impl<'a> Workload<'a> {
         self.siblings
             .values()
             .all(|it| it.config().current.contains(node))
+    }
+
+    /// The nodes that have or are to get a replica of each volume of the pods.
+    pub(super) fn common_nodes(&self, own: &Config) -> Nodes {
+        let siblings = self.siblings.values();
+        siblings.fold(own.replicas.clone(), |all, it| &all & &it.config().replicas)
     }
 
     /// Those of the nodes that would best take the pods. All pods leave their node together, so

@@ -97,6 +97,22 @@ async fn only_the_newest_connection_of_an_open_terms_primary_writes() {
 }
 
 #[tokio::test]
+async fn a_replica_whose_image_is_deleted_or_replaced_acknowledges_nothing_more() {
+    for is_replaced in [false, true] {
+        let (directory, disk) = secondary().await;
+        let session = greet(&disk, "a", BYTES).await.unwrap();
+        disk.run(|it| it.require_image()).await.unwrap();
+        let image = directory.path().join(crate::image::NAME);
+        std::fs::remove_file(&image).unwrap();
+        if is_replaced {
+            std::fs::write(image, [0; BYTES as usize]).unwrap();
+        }
+        disk.run(|it| it.require_image()).await.unwrap_err();
+        assert!(!writes(&disk, session, 0).await);
+    }
+}
+
+#[tokio::test]
 async fn a_session_does_not_outlast_a_failed_request() {
     let (_directory, disk) = secondary().await;
     let session = greet(&disk, "a", BYTES).await.unwrap();

@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 /// Why a replica is not connected.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum PeerError {
-    #[error("it cannot be reached: {0}")]
+    #[error("the primary cannot reach it on the kubelet port: {0}")]
     Unreachable(#[from] io::Error),
     #[error(transparent)]
     Rejected(#[from] Rejection),
@@ -27,7 +27,7 @@ pub(super) enum PeerError {
     #[error("its image still differs after the resync; check its disk")]
     Differs,
     #[error(
-        "the primary's disk cannot read the MiB at byte {0} of the volume, and no other replica is current; promote an untouched replica by force, or restore a backup"
+        "the primary's disk cannot read the MiB at byte {0} of the volume, and no other replica is current; restore a backup, or switch the primary off and promote an untouched replica by force"
     )]
     Unreadable(u64),
     #[error("too much was in flight to compare it before the first write")]

@@ -265,6 +265,22 @@ fn errors_without_a_safe_repair_keep_a_volume_unmounted_until_a_person_has_mende
 }
 
 #[test]
+fn an_image_that_is_too_new_for_e2fsck_is_mounted_unless_it_has_errors() {
+    let node = Node::on("ext4", 64);
+    for name in ["clean", "a"] {
+        node.volumes.make(name, Some(16 * MIB)).unwrap();
+    }
+    // Kernels ignore a compatible feature that they do not know, as Linux 5.14 does `orphan_file`.
+    node.sh("debugfs -w -R 'ssv state 2' volumes/a/image
+        for name in clean a; do debugfs -w -R 'feature FEATURE_C30' volumes/$name/image; done
+        if e2fsck -n volumes/clean/image; then exit 1; fi");
+    node.volumes.mount("clean").unwrap();
+    let refusal = node.volumes.mount("a").unwrap_err().to_string();
+    assert!(refusal.contains("upgrade e2fsprogs"), "{refusal}");
+    assert_eq!(node.look().faults["a"][DAMAGED].to_string(), refusal);
+}
+
+#[test]
 fn only_a_whole_volume_that_nobody_dismissed_is_forgotten_and_it_has_its_names() {
     let directory = tempfile::tempdir().unwrap();
     let volumes = LocalVolumes::new(directory.path());

@@ -12,6 +12,8 @@ use pontoon_replication::internal::{Condition, Config};
 use pontoon_types::internal::suggest;
 use std::fs;
 use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
 
 /// Beside the image until a whole check has passed. It has the words of a check that has not.
 const DAMAGED: &str = "damaged";
@@ -99,9 +101,16 @@ impl Image<'_> {
         let said = one_line(&[output.stdout, output.stderr].concat());
         let brief: String = said.chars().take(400).collect();
         let damaged = self.0.path.join(DAMAGED);
-        // An image of 0.3.0 has the defaults of the machine that made it. The kernel replays the
-        // journal too, and refuses features that it does not know.
-        if !is_forced && said.contains("has unsupported feature") {
+        // An image of 0.3.0 has the defaults of the machine that made it.
+        if said.contains("has unsupported feature") {
+            if is_forced || has_errors(&self.0.path.join(source))? {
+                let message = format!(
+                    "its file system needs a check, and this node's e2fsck is too old for it ({brief}). Next: upgrade e2fsprogs on the node"
+                );
+                let _ = fs::write(damaged, &message);
+                return Err(io::Error::other(message));
+            }
+            // e2fsck would only have replayed the journal, which the kernel does too.
             tracing::warn!(image = %self.file().display(), said, "e2fsck is too old to check a volume");
             return Ok(());
         }
@@ -135,4 +144,13 @@ impl Image<'_> {
         let said = fs::read_to_string(&mark).ok()?;
         fs::remove_file(mark).ok().map(|()| said)
     }
+}
+
+/// Whether the superblock says that the kernel has found errors (`s_state`, in ext4's disk layout).
+fn has_errors(device: &Path) -> io::Result<bool> {
+    const STATE_OFFSET: u64 = 1024 + 0x3a;
+    const ERROR_FS: u16 = 2;
+    let mut state = [0; 2];
+    fs::File::open(device)?.read_exact_at(&mut state, STATE_OFFSET)?;
+    Ok(u16::from_le_bytes(state) & ERROR_FS != 0)
 }

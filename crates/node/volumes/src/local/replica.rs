@@ -33,7 +33,9 @@ pub(crate) enum ReplicaError {
     Missing,
     #[error("the replica knows a newer config than the order to delete it, and stays")]
     NewerConfig,
-    #[error("the state file of a current replica is damaged. It is rebuilt once it is not current")]
+    #[error(
+        "a current replica lacks its image, or its state file is damaged. It is rebuilt once it is not current"
+    )]
     Damaged,
     #[error(
         "it is from before the cluster's restore, and may have newer data. Next: copy what you need from {}, then delete that directory",
@@ -186,6 +188,11 @@ impl LocalVolumes {
             file.sync_all()?;
         }
         Ok(())
+    }
+
+    /// Other errors say nothing about the file.
+    pub(crate) fn lacks_image(&self, name: &str) -> bool {
+        matches!(image_file(&self.volumes.join(name)).try_exists(), Ok(false))
     }
 
     /// Whether a replica's state file can be read and makes no sense.

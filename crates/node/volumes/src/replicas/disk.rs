@@ -76,7 +76,7 @@ pub(super) fn reconcile(
         .max(VOLUME_IMAGE_MIN_BYTES);
     if volumes.is_replica(name) {
         let has_failed = worker.poll_error.lock().is_some();
-        if !(has_failed && volumes.has_damaged_state(name)) {
+        if !(volumes.lacks_image(name) || (has_failed && volumes.has_damaged_state(name))) {
             return Ok(volumes.grow_replica(name, bytes)?);
         }
         if config.current.contains(node) {
@@ -84,7 +84,7 @@ pub(super) fn reconcile(
         }
         tracing::warn!(
             volume = name,
-            "a replica with a damaged state file is rebuilt"
+            "a replica without its image, or with a damaged state file, is rebuilt"
         );
         volumes.delete_replica(name, config)?;
     }

@@ -123,6 +123,24 @@ async fn a_damaged_replica_is_rebuilt_only_when_it_is_not_current() {
 }
 
 #[tokio::test]
+async fn a_replica_without_its_image_is_rebuilt_only_when_it_is_not_current() {
+    let (node, mut assignment) = (
+        Node::with_image(Some(&ReplicaState::SOURCE)),
+        led_by("b", 5),
+    );
+    assignment.config.current.insert("a".to_owned());
+    node.run_as(&assignment).await;
+    fs::remove_file(image_file(&node.home)).unwrap();
+    node.assign(Some(&assignment));
+    node.until_warned("ReplicaFailed").await;
+    assert_eq!(node.stored(), ReplicaState::SOURCE);
+    node.assign(Some(&led_by("b", 7)));
+    node.until(|_| node.volumes.is_replica("v") && image_file(&node.home).exists())
+        .await;
+    assert_eq!(node.stored().condition, ReplicaState::EMPTY.condition);
+}
+
+#[tokio::test]
 async fn a_pod_outlives_the_agent_and_the_server_but_not_its_term() {
     for next in [None, Some(Epoch(7))] {
         let node = Node::with_image(Some(&ReplicaState::SOURCE));

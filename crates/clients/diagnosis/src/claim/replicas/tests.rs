@@ -122,6 +122,22 @@ fn a_failover_is_a_notice_and_a_lasting_fault_is_not() {
 }
 
 #[test]
+fn a_volume_without_a_source_names_the_replica_to_force_and_shows_no_resync() {
+    let evidence = |changes: Value| judge(&claim(), &volume(600, &changes)).evidence;
+    let (current, candidate) = (json!({"isCurrent": true}), Evidence::force_candidate("b"));
+    let lost = |b: Value| evidence(json!({"primary": "a", "replicas": {"a": current, "b": b}}));
+    assert!(lost(json!({})).contains(&candidate));
+    let said = lost(json!({"isInconsistent": true, "resync": 25}));
+    assert!(said.contains(&Evidence::replica_inconsistent("b")));
+    assert!(!said.contains(&candidate) && !said.contains(&Evidence::resync("b", 25)));
+    let replicas = json!({"b": current, "c": {"isCurrent": true, "error": "its disk fails"}});
+    assert!(
+        evidence(json!({"primary": null, "wait": {"Unfit": ["c"]}, "replicas": replicas}))
+            .contains(&candidate)
+    );
+}
+
+#[test]
 fn the_summary_of_a_pvc_counts_only_without_its_volume() {
     let claim = claim_of(&volume(600, &json!({"primary": null})));
     assert_eq!(judge(&claim, &Value::Null).state, State::NoPrimary);

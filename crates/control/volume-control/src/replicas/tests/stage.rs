@@ -58,8 +58,12 @@ impl Stage {
     }
 
     pub(super) fn replicate(&self, name: &str) {
+        self.replicate_with(name, "3");
+    }
+
+    pub(super) fn replicate_with(&self, name: &str, copies: &str) {
         self.local_volume(name);
-        self.annotate(name, "pontoon/replicas", "3");
+        self.annotate(name, REPLICATE, copies);
         self.report(name, "a", Activity::Stopped);
         self.report(name, "a", Activity::Primary(None));
         self.sync(name, &self.replicas(name));
@@ -135,7 +139,7 @@ impl Stage {
         self.now.set(self.now.get() + seconds);
         for _ in 0..10 {
             let before = self.store.view().revision();
-            for name in ["x", "y"] {
+            for name in ["x", "y", "z"] {
                 self.run(|draft| {
                     plan::plan(draft, name, &mut Capacity::default(), &PullResults::new())
                 });
