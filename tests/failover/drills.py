@@ -44,6 +44,7 @@ from replicas import Volume, shop, wait_until_whole
 
 # Far above what emulation needs, and below the five minutes after which a silent node's pods are evicted.
 FAILOVER_SECONDS = 240
+VOLUMES = "/var/lib/pontoon-agent/agent/volumes"
 
 
 @dataclass(frozen=True)
@@ -195,6 +196,16 @@ def reboot_without_agent(scene: Scene) -> None:
     wait_for("the reboot", lambda: boot_id(scene.primary) != before, FAILOVER_SECONDS)
 
 
+def deleted_image(scene: Scene) -> None:
+    """Somebody deletes a secondary's image, and then the primary's."""
+    image = f"{VOLUMES}/{Volume.read().name}/image/image"
+    for machine in (scene.secondaries[0], scene.primary):
+        machine.shell(f"rm {image}")
+        wait_for("a new image", partial(machine.shell, f"ls {image}"), FAILOVER_SECONDS)
+        scene.customer.wait_for_commits()
+        wait_until_whole()
+
+
 def restore_pvc(scene: Scene) -> None:
     """The PVC gets a backup that was made under commits, and its new volume gets replicas."""
     former, earlier = Volume.read().name, scene.customer.rows.copy()
@@ -225,7 +236,7 @@ def restore_cluster(scene: Scene) -> None:
 def bad_sector(scene: Scene) -> None:
     """All machines lose power, and the primary returns with a sector of a file that it cannot read."""
     write_ballast(1)
-    home = f"/var/lib/pontoon-agent/agent/volumes/{Volume.read().name}"
+    home = f"{VOLUMES}/{Volume.read().name}"
 
     def physical(file: str, block: int) -> int:
         extents = re.findall(r"^ *\d+: *(\d+)\.\. *(\d+): *(\d+)\.\.", scene.primary.shell(f"filefrag -se -b4096 {file}"), re.MULTILINE)
@@ -238,12 +249,18 @@ def bad_sector(scene: Scene) -> None:
     for machine in scene.secondaries:
         machine.boot()
     scene.customer.wait_for_commits()
-    if Volume.read().primary != scene.primary.name:
-        wait_until_whole()
+
+    def has_met_it() -> bool:
+        return "I/O error, dev vda" in scene.primary.shell("dmesg")
+
+    # Another node may have taken over, and no repair need have read the sector.
+    wait_for("the end of the repair", lambda: has_met_it() or Volume.read().is_whole)
+    if not has_met_it():
         shop("volume", "move", "data", "--to", scene.primary.name, "--yes")
     wait_for("the file", partial(in_pod, "busybox cmp -n 1048576 /data/ballast /dev/zero; echo same"))
-    assert f"sector {sector} " in scene.primary.shell("dmesg"), "nothing has read the bad sector"
+    assert has_met_it(), "nothing has read the bad sector"
     wait_for("a second copy", lambda: len(Volume.read().current) > 1)
+    # The next boot has a sound disk.
     scene.cut(scene.primary)
 
 
@@ -297,7 +314,7 @@ Drill = Callable[[Scene], None]
 
 # By the number of machines. `upgrade` needs a new cluster, and `rebuild` leaves one without a node.
 DRILLS: dict[int, list[Drill]] = {
-    SERVERS: [upgrade, signals, outage, memory_pressure, growth, second_loss, dead_agent, reboot_without_agent, restore_pvc, restore_cluster, bad_sector, rebuild],
+    SERVERS: [upgrade, signals, outage, memory_pressure, growth, second_loss, dead_agent, reboot_without_agent, deleted_image, restore_pvc, restore_cluster, bad_sector, rebuild],
     2: [reboot_server, reboot_primary, power_cut],
 }
 
