@@ -24,6 +24,7 @@ pub use counters::{Counters, TICK_NANOS};
 pub use disks::{DiskIo, disks};
 pub use limits::{quota_micros, shares};
 
+use crate::RuntimeError;
 use crate::contract::spec::ResourceLimits;
 use crate::limits::CGROUP_KILL_ROUNDS;
 
@@ -150,6 +151,36 @@ impl Cgroups {
         container: Option<&str>,
         bounds: &ResourceLimits,
     ) -> (Group, Vec<String>) {
+        let (group, unenforced) = self.make(sandbox, container, bounds);
+        (group, unenforced.into_iter().map(|it| it.message).collect())
+    }
+
+    /// As [`Self::create`], for a container that is about to start.
+    ///
+    /// # Errors
+    /// [`RuntimeError::StartError`] if the node has such limits and the kernel refuses one.
+    #[doc(hidden)]
+    pub fn create_for_start(
+        &self,
+        sandbox: &str,
+        container: &str,
+        bounds: &ResourceLimits,
+    ) -> Result<(Group, Vec<String>), RuntimeError> {
+        let (group, unenforced) = self.make(sandbox, Some(container), bounds);
+        if let Some(refused) = unenforced.iter().find(|it| it.is_refused) {
+            group.remove();
+            let message = refused.message.clone();
+            return Err(RuntimeError::StartError { message });
+        }
+        Ok((group, unenforced.into_iter().map(|it| it.message).collect()))
+    }
+
+    fn make(
+        &self,
+        sandbox: &str,
+        container: Option<&str>,
+        bounds: &ResourceLimits,
+    ) -> (Group, Vec<limits::Unenforced>) {
         let mut path = self.parent.join(sandbox);
         path.extend(container);
         let mut group = Group {
@@ -161,17 +192,29 @@ impl Cgroups {
                 Ok(()) => group
                     .directories
                     .push((hierarchy.clone(), hierarchy.mount.join(&path))),
-                Err(error) => failures.push(format!(
-                    "{}: {error}",
-                    hierarchy.mount.join(&path).display()
-                )),
+                Err(error) => failures.push((hierarchy, error)),
             }
         }
-        if container.is_some() {
-            limits::kill_together(&group);
+        match container {
+            Some(_) => limits::kill_together(&group),
+            None => self.weigh_parents(&group),
         }
-        let warnings = limits::write(&group, bounds, &failures);
-        (group, warnings)
+        let unenforced = limits::write(&group, bounds, &failures);
+        (group, unenforced)
+    }
+
+    /// Against the machine's other programs, all pods together weigh as much as its cores, as under
+    /// kubelet. The kernel's default is the weight of one process.
+    fn weigh_parents(&self, sandbox: &Group) {
+        let Some((hierarchy, directory)) = sandbox.directory_of("cpu") else {
+            return;
+        };
+        let cores = std::thread::available_parallelism().map_or(1, |it| it.get() as u64);
+        let parents = directory.ancestors().skip(1);
+        for parent in parents.take(self.parent.components().count()) {
+            // Where this is not permitted, the pod's own request is reported as not enforced.
+            let _ = limits::share(hierarchy.unified, parent, cores * 1000);
+        }
     }
 
     /// Every sandbox that has a group, with the groups of its containers.

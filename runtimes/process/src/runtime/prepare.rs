@@ -12,6 +12,7 @@ use super::pids::{self, Pids};
 use super::protections::{self, Protections};
 use super::sandbox::Sandbox;
 use super::{Inner, blocking, unavailable};
+use crate::cgroup::Group;
 use crate::layout::{self, Durability};
 use crate::plan::{CgroupPlan, ImagePlan, Isolation, LaunchPlan, Scratch};
 
@@ -55,9 +56,15 @@ pub(super) async fn plan(
     };
     let written = {
         let (inner, sandbox, container) = (inner.clone(), sandbox.clone(), container.clone());
-        blocking(move || prepare(&inner, &sandbox, &container, asked)).await?
+        blocking(move || {
+            let (id, limits) = (sandbox.id.as_str(), &asked.spec.limits);
+            let cgroups = inner.cgroups.as_ref();
+            let group = cgroups.map(|it| it.create_for_start(id, &container.group, limits));
+            prepare(&inner, &sandbox, &container, group.transpose()?, asked)
+                .map_err(|error| unavailable(container.directory.path().display(), error))
+        })
     };
-    written.map_err(|error| unavailable(container.directory.path().display(), error))
+    written.await?
 }
 
 /// Sets kernel parameters. Blocks.
@@ -78,11 +85,12 @@ struct Asked {
     warnings: Vec<String>,
 }
 
-/// Writes the plan and makes the group.
+/// Writes the plan. The group comes with the limits that it does not enforce.
 fn prepare(
     inner: &Inner,
     sandbox: &Sandbox,
     container: &Container,
+    group: Option<(Group, Vec<String>)>,
     mut asked: Asked,
 ) -> io::Result<()> {
     let kept_layer = kept_layer(&mut asked)?;
@@ -97,10 +105,8 @@ fn prepare(
     let directory = &container.directory;
     layout::make_private_directory(directory.path())?;
     let mut limits_devices = false;
-    let (cgroups, mut warnings) = match &inner.cgroups {
-        Some(cgroups) => {
-            let (group, warnings) =
-                cgroups.create(sandbox.id.as_str(), Some(&container.group), &spec.limits);
+    let (cgroups, mut warnings) = match group {
+        Some((group, warnings)) => {
             // Without this guard, the shim withholds every means to have a device.
             limits_devices = image.is_some()
                 && !spec.privileges.privileged

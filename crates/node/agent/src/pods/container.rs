@@ -71,17 +71,21 @@ pub(crate) fn limits(pod: &Pod, container: &Container) -> ResourceLimits {
     }
 }
 
-/// A request that is not set is the limit.
+/// A request that is not set is the limit. A limit of zero is none, as under kubelet.
 fn bounds(requirements: Option<&ResourceRequirements>) -> ResourceLimits {
     let millis = |q: Quantity| u64::try_from(q.millis()).ok();
     let bytes = |q: Quantity| u64::try_from(q.units()).ok();
-    let cpu_limit = amount(requirements, true, "cpu").and_then(millis);
+    let cpu_limit = amount(requirements, true, "cpu")
+        .and_then(millis)
+        .filter(|it| *it > 0);
     ResourceLimits {
         cpu_request_millis: amount(requirements, false, "cpu")
             .and_then(millis)
             .or(cpu_limit),
         cpu_limit_millis: cpu_limit,
-        memory_limit_bytes: amount(requirements, true, "memory").and_then(bytes),
+        memory_limit_bytes: amount(requirements, true, "memory")
+            .and_then(bytes)
+            .filter(|it| *it > 0),
         pids_limit: None,
     }
 }
@@ -424,6 +428,21 @@ mod tests {
         let in_the_nodes = pod(json!({"containers": [], "hostNetwork": true, "hostname": "db-0"}));
         let node = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
         assert_eq!(hostname(&in_the_nodes), node.trim());
+    }
+
+    #[test]
+    fn a_limit_of_zero_is_no_limit() {
+        let resources = json!({"limits": {"cpu": "0", "memory": "0"}});
+        let pod = pod(json!({"containers": [{"name": "a", "resources": resources}]}));
+        for limits in [
+            pod_limits(&pod),
+            limits(&pod, &pod.spec.as_ref().unwrap().containers[0]),
+        ] {
+            assert_eq!(
+                (limits.cpu_limit_millis, limits.memory_limit_bytes),
+                (None, None)
+            );
+        }
     }
 
     #[test]

@@ -2,10 +2,10 @@
 
 use crate::contract::spec::ResourceLimits;
 use std::fs;
-use std::io;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
-use super::Group;
+use super::{Group, Hierarchy};
 
 /// Length of the period over which a cpu quota is counted, in microseconds: the kernel's default.
 const CPU_PERIOD_MICROS: u64 = 100_000;
@@ -28,26 +28,60 @@ pub fn quota_micros(millis: u64) -> u64 {
     (millis.saturating_mul(CPU_PERIOD_MICROS) / 1000).max(CPU_QUOTA_MIN_MICROS)
 }
 
-/// Writes every limit asked for; returns a sentence for each that could not be.
-pub(super) fn write(group: &Group, bounds: &ResourceLimits, failures: &[String]) -> Vec<String> {
-    let mut warnings = Vec::new();
-    let mut enforce = |what: String,
-                       controller: &str,
-                       write: &dyn Fn(bool, &Path) -> io::Result<()>| {
-        let outcome = match group.directory_of(controller) {
-            Some((hierarchy, directory)) => {
-                write(hierarchy.unified, directory).map_err(|error| error.to_string())
-            }
-            None if failures.is_empty() => Err(format!("the node offers no {controller} cgroup")),
-            None => Err(failures.join("; ")),
+/// Less than this is no amount of memory that somebody means.
+const PLAUSIBLE_MEMORY_BYTES: u64 = 1 << 20;
+
+/// A limit that is not in force.
+#[derive(Debug)]
+pub(super) struct Unenforced {
+    pub(super) message: String,
+    /// The node has such limits, and the kernel refused this one.
+    pub(super) is_refused: bool,
+}
+
+/// Writes every limit asked for. `failures` are the groups that could not be made.
+pub(super) fn write(
+    group: &Group,
+    bounds: &ResourceLimits,
+    failures: &[(&Hierarchy, io::Error)],
+) -> Vec<Unenforced> {
+    let mut unenforced = Vec::new();
+    let mut enforce =
+        |what: String, controller: &str, write: &dyn Fn(bool, &Path) -> io::Result<()>| {
+            let failure = failures
+                .iter()
+                .find(|it| it.0.controllers.contains(controller));
+            let error = match (group.directory_of(controller), failure) {
+                (Some((hierarchy, directory)), _) => write(hierarchy.unified, directory).err(),
+                (None, Some((hierarchy, error))) => {
+                    let message = format!("{}: {error}", hierarchy.mount.display());
+                    Some(io::Error::new(error.kind(), message))
+                }
+                (None, None) => {
+                    let message = format!("the node offers no {controller} cgroup");
+                    Some(io::Error::new(ErrorKind::NotFound, message))
+                }
+            };
+            unenforced.extend(error.map(|error| match error.kind() {
+                ErrorKind::NotFound
+                | ErrorKind::PermissionDenied
+                | ErrorKind::ReadOnlyFilesystem => Unenforced {
+                    message: format!("{what} is not enforced: {error}"),
+                    is_refused: false,
+                },
+                _ => Unenforced {
+                    message: format!("the kernel refuses the {what}: {error}"),
+                    is_refused: true,
+                },
+            }));
         };
-        if let Err(why) = outcome {
-            warnings.push(format!("{what} is not enforced: {why}"));
-        }
-    };
     if let Some(bytes) = bounds.memory_limit_bytes {
+        let hint = match bytes < PLAUSIBLE_MEMORY_BYTES {
+            true => " (megabytes are `Mi`, and `m` is a thousandth)",
+            false => "",
+        };
         enforce(
-            format!("memory limit of {bytes} bytes"),
+            format!("memory limit of {bytes} bytes{hint}"),
             "memory",
             &|unified, directory| memory(unified, directory, bytes),
         );
@@ -90,7 +124,7 @@ pub(super) fn write(group: &Group, bounds: &ResourceLimits, failures: &[String])
             &|_, directory| fs::write(directory.join("pids.max"), most.to_string()),
         );
     }
-    warnings
+    unenforced
 }
 
 /// An OOM kill takes the whole container and no other of its pod, as in Kubernetes on version 2.
@@ -103,7 +137,7 @@ pub(super) fn kill_together(container: &Group) {
     }
 }
 
-fn share(unified: bool, directory: &Path, millis: u64) -> io::Result<()> {
+pub(super) fn share(unified: bool, directory: &Path, millis: u64) -> io::Result<()> {
     let shares = shares(millis);
     if unified {
         fs::write(directory.join("cpu.weight"), weight(shares).to_string())
@@ -117,8 +151,8 @@ fn memory(unified: bool, directory: &Path, bytes: u64) -> io::Result<()> {
     let if_present = |name: &str, value: String| match fs::write(directory.join(name), value) {
         // Swap accounting may be compiled out or off.
         Err(error)
-            if error.kind() != io::ErrorKind::NotFound
-                && error.kind() != io::ErrorKind::PermissionDenied =>
+            if error.kind() != ErrorKind::NotFound
+                && error.kind() != ErrorKind::PermissionDenied =>
         {
             Err(error)
         }
@@ -136,7 +170,6 @@ fn memory(unified: bool, directory: &Path, bytes: u64) -> io::Result<()> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::cgroup::Hierarchy;
 
     fn group(root: &Path, unified: bool) -> Group {
         let controllers = ["cpu", "memory", "pids"]
@@ -184,10 +217,7 @@ mod tests {
             ),
         ] {
             let directory = tempfile::tempdir().unwrap();
-            assert_eq!(
-                write(&group(directory.path(), unified), &BOUNDS, &[]),
-                Vec::<String>::new()
-            );
+            assert!(write(&group(directory.path(), unified), &BOUNDS, &[]).is_empty());
             for (file, value) in wanted {
                 assert_eq!(
                     fs::read_to_string(directory.path().join(file)).unwrap(),
@@ -203,20 +233,27 @@ mod tests {
         let nowhere = Group {
             directories: Vec::new(),
         };
-        let warnings = write(
-            &nowhere,
-            &BOUNDS,
-            &["/sys/fs/cgroup/x: Permission denied".to_owned()],
-        );
-        assert_eq!(warnings.len(), 4);
-        assert!(
-            warnings[0].contains("67108864 bytes is not enforced")
-                && warnings[0].contains("Permission denied")
-        );
-        assert_eq!(
-            write(&nowhere, &ResourceLimits::UNLIMITED, &[]),
-            Vec::<String>::new()
-        );
+        let (hierarchy, _) = group(Path::new("/sys/fs/cgroup"), true)
+            .directories
+            .remove(0);
+        for (kind, is_refused, words) in [
+            (
+                ErrorKind::PermissionDenied,
+                false,
+                "67108864 bytes is not enforced: /sys/fs/cgroup: permission denied",
+            ),
+            (
+                ErrorKind::OutOfMemory,
+                true,
+                "the kernel refuses the memory limit",
+            ),
+        ] {
+            let unenforced = write(&nowhere, &BOUNDS, &[(&hierarchy, kind.into())]);
+            assert_eq!(unenforced.len(), 4);
+            assert_eq!(unenforced[0].is_refused, is_refused);
+            assert!(unenforced[0].message.contains(words), "{unenforced:?}");
+        }
+        assert!(write(&nowhere, &ResourceLimits::UNLIMITED, &[]).is_empty());
     }
 
     #[test]

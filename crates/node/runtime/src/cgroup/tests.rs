@@ -141,3 +141,29 @@ fn a_controller_that_version_2_does_not_delegate_is_said() {
     let why = cgroups.probe("cpuacct").unwrap();
     assert!(why.contains("has the cpuacct controller"), "{why}");
 }
+
+#[test]
+fn all_pods_together_weigh_as_much_as_the_cores() {
+    let root = tempfile::tempdir().unwrap();
+    let mut cgroups = unified(root.path());
+    cgroups.parent.push("one");
+    cgroups.create("pod-0", None, &BOUNDS);
+    let cores = std::thread::available_parallelism().unwrap().get() as u64;
+    let weight = |group: &str| fs::read_to_string(root.path().join(group).join("cpu.weight")).ok();
+    let expected = Some(limits::weight(1024 * cores).to_string());
+    assert_eq!(
+        [weight("pontoon"), weight("pontoon/one"), weight("")],
+        [expected.clone(), expected, None]
+    );
+}
+
+#[test]
+fn a_container_does_not_start_without_a_limit_that_the_kernel_refuses() {
+    let root = tempfile::tempdir().unwrap();
+    let cgroups = unified(root.path());
+    assert!(cgroups.create_for_start("pod-0", "main-0", &BOUNDS).is_ok());
+    // A write to a directory fails, as a refused one does.
+    fs::create_dir_all(root.path().join("pontoon/pod-0/main-1/memory.max")).unwrap();
+    let refused = cgroups.create_for_start("pod-0", "main-1", &BOUNDS);
+    assert!(matches!(refused, Err(RuntimeError::StartError { .. })));
+}

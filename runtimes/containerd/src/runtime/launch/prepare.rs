@@ -58,7 +58,7 @@ pub(super) fn prepare(
     let name = layout::group_of(&spec.name, spec.attempt);
     let group = inner
         .cgroups
-        .create(sandbox.id.as_str(), Some(&name), &spec.limits);
+        .create_for_start(sandbox.id.as_str(), &name, &spec.limits)?;
     warnings.extend(group.1);
     warnings.extend(sandbox.record.warnings.iter().cloned());
     let pod = &sandbox.record.spec;
