@@ -64,7 +64,7 @@ pub(crate) fn verdict(look: &Lookup<'_>, service: &Service) -> Verdict {
     if service.spec.type_.text() == "ExternalName" {
         return routing::external_name(look, service);
     } else if service.label(GATEWAY).is_some() && service.selector.is_empty() {
-        return with_address(Verdict::unknown(State::GatewayAddress), service);
+        return with_address(look, Verdict::unknown(State::GatewayAddress), service);
     }
     let Some((ready, waiting)) = endpoints(look, service) else {
         return Verdict::open();
@@ -100,7 +100,11 @@ pub(crate) fn verdict(look: &Lookup<'_>, service: &Service) -> Verdict {
         verdict = verdict.or_caused_by(first).but(state).see(first);
     }
     pods.retain(|it| it.is_ready());
-    verdict = with_address(targets::unnamed(look, verdict, service, &pods), service);
+    verdict = with_address(
+        look,
+        targets::unnamed(look, verdict, service, &pods),
+        service,
+    );
     verdict = with_rules(look, verdict, service);
     // What is wrong so far stays wrong when all else is fixed.
     let own_cause = verdict.is_unhealthy().then(|| verdict.cause.clone());
@@ -314,8 +318,9 @@ fn with_rules(look: &Lookup<'_>, verdict: Verdict, service: &Service) -> Verdict
     }
 }
 
-/// A LoadBalancer needs an address.
-fn with_address(verdict: Verdict, service: &Service) -> Verdict {
+/// A LoadBalancer needs an address, unless visitors come through a route. Many charts ask for one
+/// at the gateway's port.
+fn with_address(look: &Lookup<'_>, verdict: Verdict, service: &Service) -> Verdict {
     if !service.is_load_balancer() || service.addresses().next().is_some() {
         return verdict;
     }
@@ -323,5 +328,10 @@ fn with_address(verdict: Verdict, service: &Service) -> Verdict {
         Some(condition) => condition.message.text(),
         None => service.annotation("pontoon/load-balancer").unwrap_or(""),
     };
-    verdict.but(State::NoExternalAddress).quoting(why)
+    let mut ports = service.spec.ports.items();
+    let level = match ports.any(|it| demand::is_routed(look, service, it)) {
+        true => Level::Notice,
+        false => Level::Failing,
+    };
+    verdict.raise(level, State::NoExternalAddress).quoting(why)
 }

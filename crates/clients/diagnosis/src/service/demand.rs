@@ -21,13 +21,16 @@ pub(super) fn is_used(look: &Lookup<'_>, service: &Service) -> bool {
 
 /// Whether calls to it have failed, or a route leads to it.
 pub(super) fn is_port_used(look: &Lookup<'_>, service: &Service, port: &ServicePort) -> bool {
+    look.is_port_called(service, port.port) || is_routed(look, service, port)
+}
+
+pub(super) fn is_routed(look: &Lookup<'_>, service: &Service, port: &ServicePort) -> bool {
     let keys = [port.port.to_string(), port.name.text().to_owned()]
         .map(|port| Key::Backend(service.namespace.clone(), service.name.clone(), port));
     let kinds = ROUTES.map(|kind| (gateway::VERSION, kind));
     let kinds = [Ingress::NAME].into_iter().chain(kinds);
     let mut lists = kinds.filter_map(|kind| look.separate().list(kind, &service.namespace, ""));
-    look.is_port_called(service, port.port)
-        || lists.any(|all| keys.iter().any(|it| all.objects(it).len() > 0))
+    lists.any(|all| keys.iter().any(|it| all.objects(it).len() > 0))
 }
 
 /// Whether a host port or a Service's address leads to a pod. Who may not read Services must assume so.

@@ -12,6 +12,7 @@ pub(super) use addresses::has_right_everywhere;
 use super::host_image::pod_of;
 use crate::outline::Metadata;
 use crate::traffic::{self, ports};
+use crate::write::Source;
 use crate::{Operation, Origin, Review, Stop};
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use pontoon_api::FieldError;
@@ -80,8 +81,8 @@ fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
 /// The service is stored, because its cluster IP and its node ports work.
 fn warn_of_ports(review: &Review<'_>, service: &Value) {
     if !ports::wanted(review.view, service).is_empty()
-        && ports::granted(review, service).is_empty()
-        && let Some(why) = ports::refusal(review.view, service)
+        && let Some(why) =
+            ports::refusal_with(review.view, service, ports::granted(review, service))
     {
         review.warn(format!("the service gets no external address: {why}"));
     }
@@ -97,7 +98,9 @@ fn host_port(review: &Review<'_>, object: &Value) -> Option<String> {
     }
     if ports::is_administrator(view, review.user) {
         let meant = review.source.object().unwrap_or(object);
-        allowed.extend(ports_of(meant).unwrap_or_default());
+        let is_undo = matches!(review.source, Source::Earlier(_));
+        let meant = ports_of(meant).into_iter().flatten();
+        allowed.extend(meant.filter(|port| is_undo || !ports::has_sites(view, *port)));
     }
     let mut added = wanted.difference(&allowed);
     let port = added.find(|port| ports::is_gateways(view, **port))?;

@@ -75,7 +75,13 @@ pub fn recall(body: &mut Value, earlier: &Value) {
 /// Whether a port is the gateway's.
 #[must_use]
 pub fn is_gateways(view: &View, port: Port) -> bool {
-    USUAL.contains(&port) || routing::compilation(view).shared_ports.contains(&port)
+    USUAL.contains(&port) || has_sites(view, port)
+}
+
+/// Whether the gateway serves an Ingress or a listener there. Then an administrator's rights are not
+/// enough: they also write what charts and git bring.
+pub(crate) fn has_sites(view: &View, port: Port) -> bool {
+    routing::compilation(view).shared_ports.contains(&port)
 }
 
 /// Whether an administrator has opened the ports to a namespace.
@@ -108,11 +114,20 @@ pub fn held(service: &Value) -> BTreeSet<Port> {
 /// Why a service does not get the addresses of the nodes.
 #[must_use]
 pub fn refusal(view: &View, service: &Value) -> Option<String> {
+    refusal_with(view, service, BTreeSet::new())
+}
+
+/// As [`refusal`], for a service that is about to be given these ports.
+pub(crate) fn refusal_with(
+    view: &View,
+    service: &Value,
+    mut own: BTreeSet<Port>,
+) -> Option<String> {
     let namespace = meta_text(service, "namespace");
     if !super::is_enforced(view) || are_open_to(view, namespace) {
         return None;
     }
-    let mut own = excused(view, service, OLDER);
+    own.extend(excused(view, service, OLDER));
     own.extend(excused(view, service, PERMITTED));
     // A listener that comes later does not take the port of a service.
     own.extend(held(service).into_iter().filter(|it| !USUAL.contains(it)));
@@ -197,8 +212,9 @@ fn on_nodes(view: &View, service: &Value) -> BTreeSet<Port> {
     listed(spec).filter(|_| is_on_nodes).collect()
 }
 
-/// The ports that an administrator gives a service by writing them. A change of something else gives
-/// none, a manifest those that it asks for by itself, and an undo those that the service had.
+/// The ports without sites that an administrator gives a service by writing them. A change of something
+/// else gives none, and a manifest those that it asks for by itself. An undo gives those that the
+/// service had, also with sites.
 pub(crate) fn granted(review: &Review<'_>, service: &Value) -> BTreeSet<Port> {
     let view = review.view;
     let before = review
@@ -209,14 +225,17 @@ pub(crate) fn granted(review: &Review<'_>, service: &Value) -> BTreeSet<Port> {
     if added.is_empty() || !is_administrator(view, review.user) {
         return BTreeSet::new();
     }
-    let meant = match review.source {
-        Source::Earlier(earlier) => &held(earlier) | &excused(view, earlier, PERMITTED),
+    let mut meant = match review.source {
+        Source::Earlier(earlier) => {
+            return &added & &(&held(earlier) | &excused(view, earlier, PERMITTED));
+        }
         Source::Manifest(manifest) => wanted(view, manifest),
         Source::Writer => match client_side_manifest(review, service) {
             Some(manifest) => wanted(view, &manifest),
-            None => return added,
+            None => added.clone(),
         },
     };
+    meant.retain(|port| !has_sites(view, *port));
     &added & &meant
 }
 

@@ -163,6 +163,31 @@ fn a_service_gets_a_port_of_the_gateway_only_by_an_administrators_word() {
 }
 
 #[test]
+fn what_an_administrator_installs_takes_no_port_from_a_site() {
+    let cluster = two_teams();
+    let earlier = cluster.add(Administrator, &balancer("shop/earlier", 80));
+    cluster.add(Administrator, &ingress("bank/site", "web"));
+    assert!(!cluster.is_refused(&earlier));
+    let hub = cluster.add(Administrator, &balancer("shop/hub", 80));
+    assert!(hub.warnings[0].contains("port 80/TCP of the nodes belongs to the gateway"));
+    assert!(cluster.is_refused(&hub));
+    let proxy = daemon_set(
+        "shop/proxy",
+        pod(json!([{"containerPort": 80, "hostPort": 80}])),
+    );
+    let install = || {
+        cluster.write(Administrator, |draft| {
+            draft.create(&target(&proxy), proxy.clone())
+        })
+    };
+    refused(install(), "belongs to the gateway");
+    cluster
+        .label_shop(Administrator, ports::LABEL, "allowed")
+        .unwrap();
+    assert!(!cluster.is_refused(&hub) && install().is_ok());
+}
+
+#[test]
 fn an_administrators_apply_completes_no_port_that_a_team_has_prepared() {
     let cluster = two_teams();
     let apply = |sent: Value| {
