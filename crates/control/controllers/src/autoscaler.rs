@@ -201,7 +201,7 @@ impl Look<'_> {
                 }
             }
         }
-        self.status.current_metrics = best.is_some().then_some(statuses);
+        self.status.current_metrics = Some(best.as_ref().map_or_else(Vec::new, |_| statuses));
         let current = meter.target.replicas;
         match failure {
             Some((reason, why)) if best.as_ref().is_none_or(|(wanted, _)| *wanted < current) => {

@@ -8,6 +8,7 @@
 mod custom;
 mod definitions;
 mod table;
+mod unset;
 mod zeros;
 
 pub use definitions::{Definitions, REFERENCE};
@@ -101,6 +102,8 @@ enum Source {
 struct Members {
     /// In the order of their names, with those of `embedded`.
     fields: Vec<Field>,
+    /// Those of `fields` that Kubernetes' JSON has even when they are not set.
+    always_written: Vec<Field>,
     /// Structures whose fields JSON has in this one, and protobuf in a message with this number.
     embedded: Vec<(u32, Object)>,
     /// The type of all members that are not in `fields`, if there may be any.
@@ -118,6 +121,8 @@ pub struct Field {
     pub zero: Zero,
     /// What stands for the field where it is absent and the key of a list.
     pub default: Option<Value>,
+    /// Whether Kubernetes' JSON has it even when it is not set.
+    is_always_written: bool,
     /// The number in protobuf; 0 if the structure's own message does not have it.
     pub(crate) number: u32,
     /// Words of the form `NAME=VALUE`, as in the table.
@@ -166,6 +171,10 @@ impl Schema {
         }
     }
 
+    const fn is_time(&self) -> bool {
+        matches!(self, Self::Scalar(Scalar::Time | Scalar::MicroTime))
+    }
+
     fn list(items: Self, list_type: Option<&str>, mut keys: Vec<String>) -> Self {
         keys.sort();
         let identity = match list_type {
@@ -181,8 +190,8 @@ impl Schema {
         Self::Object(Object {
             source: Source::Own(Arc::new(Members {
                 fields,
-                embedded: Vec::new(),
                 others,
+                ..Members::default()
             })),
             atomic: map_type == Some("atomic"),
         })

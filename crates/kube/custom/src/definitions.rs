@@ -87,7 +87,7 @@ impl Kind for Definitions {
 
     fn create(&self, body: Value) -> Result<Admitted, Refusal> {
         let (mut object, _) = decode(body)?;
-        object["status"] = json!({"acceptedNames": {"kind": "", "plural": ""}});
+        object["status"] = json!({"acceptedNames": {"kind": "", "plural": ""}, "conditions": []});
         note_storage(&mut object);
         let errors = untyped::create(&DESCRIPTOR, &mut object)?;
         admit(object, None, errors)

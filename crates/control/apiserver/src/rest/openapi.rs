@@ -5,6 +5,7 @@
 
 mod custom;
 mod operations;
+mod parameters;
 mod protobuf;
 mod version2;
 
@@ -17,6 +18,7 @@ use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use operations::Shared;
 use pontoon_api::KindRef;
+use pontoon_api::kind::Behaviour;
 use pontoon_api::schema::Definitions;
 use pontoon_custom::definitions::built_in;
 use serde_json::{Map, Value, json};
@@ -122,19 +124,18 @@ impl Documents {
     fn new() -> Self {
         let mut v3 = BTreeMap::new();
         let mut index = json!({"paths": {}});
-        let (mut paths, mut definitions) = (Map::new(), Map::new());
+        // One set for all groups: a group may embed the type of another's kind.
+        let (mut paths, mut definitions) = (Map::new(), Definitions::new());
         for (group, version) in versions() {
             let path = root(&group, &version);
-            let (document, mut own) = v3_document(&group, &version, &[]);
-            let compressed = Document::json(&document);
+            let compressed = Document::json(&v3_document(&group, &version, &[]));
             index["paths"][&path] = json!({
                 "serverRelativeURL": format!("/openapi/v3/{path}?hash={}", compressed.digest)
             });
             v3.insert(path, compressed);
-            paths.append(&mut own.paths);
-            definitions.append(&mut own.schemas);
+            paths.append(&mut built_in_paths(&group, &version, &mut definitions));
         }
-        let v2 = version2::document(info(), paths, definitions);
+        let v2 = version2::document(info(), paths, definitions.finish());
         Self {
             v2_protobuf: Document::new(&protobuf::encode(&v2)),
             v2: Document::json(&v2),
@@ -142,12 +143,6 @@ impl Documents {
             v3,
         }
     }
-}
-
-/// What a document says, for version 2 to say it too.
-struct Content {
-    paths: Map<String, Value>,
-    schemas: Map<String, Value>,
 }
 
 /// `api/v1` or `apis/apps/v1`.
@@ -163,33 +158,48 @@ fn info() -> Value {
     json!({"title": "Kubernetes", "version": super::documents::KUBERNETES})
 }
 
-fn v3_document(group: &str, version: &str, custom: &[KindRef]) -> (Value, Content) {
+fn v3_document(group: &str, version: &str, custom: &[KindRef]) -> Value {
     let mut definitions = Definitions::new();
+    let mut paths = built_in_paths(group, version, &mut definitions);
     let shared = Shared::define(&mut definitions);
+    for kind in custom {
+        let object = kind.define(&mut definitions);
+        paths.append(&mut custom::paths(kind, &object, &shared, &mut definitions));
+    }
+    json!({"openapi": "3.0.0", "info": info(), "paths": paths, "components": {"schemas": definitions.finish()}})
+}
+
+/// The paths of a group's version. Adds their types to `definitions`.
+fn built_in_paths(group: &str, version: &str, definitions: &mut Definitions) -> Map<String, Value> {
+    let shared = Shared::define(definitions);
     let mut paths = Map::new();
     for kind in built_in() {
         let descriptor = kind.descriptor();
         if descriptor.group == group && descriptor.version == version {
-            let object = kind.define(&mut definitions);
-            operations::of_kind(&mut paths, descriptor, &object, &shared, &mut definitions);
+            let object = kind.define(definitions);
+            operations::of_kind(
+                &mut paths,
+                (descriptor, kind.behaviour()),
+                &object,
+                &shared,
+                definitions,
+            );
         }
     }
     for review in pontoon_api::reviews::all() {
         let descriptor = &review.descriptor;
         if descriptor.group == group && descriptor.version == version {
-            let object = review.define(&mut definitions);
-            operations::of_kind(&mut paths, descriptor, &object, &shared, &mut definitions);
+            let object = review.define(definitions);
+            operations::of_kind(
+                &mut paths,
+                (descriptor, Behaviour::USUAL),
+                &object,
+                &shared,
+                definitions,
+            );
         }
     }
-    for kind in custom {
-        let object = kind.define(&mut definitions);
-        paths.append(&mut custom::paths(kind, &object, &shared, &mut definitions));
-    }
-    let schemas = definitions.finish();
-    let document = json!({
-        "openapi": "3.0.0", "info": info(), "paths": &paths, "components": {"schemas": &schemas},
-    });
-    (document, Content { paths, schemas })
+    paths
 }
 
 #[cfg(test)]

@@ -53,7 +53,52 @@ pub(crate) fn reported(
     let status = kinds::reported_pod_status(status, stored, node)?;
     let mut json = Vec::with_capacity(sent.len() + 256);
     serde_json::to_writer(&mut json, &status).map_err(malformed)?;
-    Ok(json)
+    let mut whole = Vec::with_capacity(json.len() + 256);
+    write_with_unset(&SCHEMA, RawJson::new(&json), &mut whole);
+    Ok(whole)
+}
+
+/// Copies JSON, and adds the fields that Kubernetes writes even when they are not set. Members are
+/// in the order of their names, before and after.
+fn write_with_unset(schema: &Schema, json: RawJson<'_>, out: &mut Vec<u8>) {
+    let separate = |out: &mut Vec<u8>| {
+        if !matches!(out.last(), Some(b'[' | b'{')) {
+            out.push(b',');
+        }
+    };
+    let add = |out: &mut Vec<u8>, (name, json): (&str, &str)| {
+        separate(out);
+        for part in ["\"", name, "\":", json] {
+            out.extend_from_slice(part.as_bytes());
+        }
+    };
+    match schema {
+        Schema::List(list) => {
+            out.push(b'[');
+            for item in json.items() {
+                separate(out);
+                write_with_unset(&list.items, item, out);
+            }
+            out.push(b']');
+        }
+        Schema::Object(object) if object.others().is_none() => {
+            let mut unset = object.unset_fields().peekable();
+            out.push(b'{');
+            for (name, value) in json.members() {
+                let name = name.decode::<&str>().unwrap_or_default();
+                while let Some(field) = unset.next_if(|it| it.0 <= name) {
+                    if field.0 != name {
+                        add(out, field);
+                    }
+                }
+                add(out, (name, ""));
+                write_with_unset(schema.member(name), value, out);
+            }
+            unset.for_each(|field| add(out, field));
+            out.push(b'}');
+        }
+        _ => out.extend_from_slice(json.as_bytes()),
+    }
 }
 
 fn malformed(error: serde_json::Error) -> Refusal {
@@ -131,8 +176,18 @@ mod tests {
             others.push_mut(status(json!("500m")))[member] = value;
         }
         let stored = |sent: &str| reported(&View::default(), "n", None, sent.as_bytes());
-        for sent in others.iter().map(Value::to_string).chain([plain.clone()]) {
-            assert_eq!(stored(&sent).unwrap(), plain.as_bytes(), "{sent}");
+        let pod = |status| json!({"metadata": {"namespace": "n", "name": "p"}, "spec": {"nodeName": "n"}, "status": status});
+        let (kind, old) = (kinds::by_kind("v1", "Pod").unwrap(), pod(json!({})));
+        let written = kind.update(pod(status(json!("500m"))), &old, pontoon_api::Part::Status);
+        let whole = written.unwrap().object["status"].to_string();
+        assert!(whole.contains(r#""lastProbeTime":null"#) && whole.contains(r#""lastState":{}"#));
+        assert!(is_canonical(&SCHEMA, RawJson::new(whole.as_bytes())));
+        for sent in others
+            .iter()
+            .map(Value::to_string)
+            .chain([plain, whole.clone()])
+        {
+            assert_eq!(stored(&sent).unwrap(), whole.as_bytes(), "{sent}");
         }
         for wrong in ["[]", "{", &status(json!("much")).to_string()] {
             assert!(stored(wrong).is_err(), "{wrong}");

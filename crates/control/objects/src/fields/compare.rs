@@ -22,6 +22,8 @@ pub(super) trait Json<'a>: Copy + PartialEq {
     fn empty_object() -> Self;
     fn is_object(self) -> bool;
     fn is_array(self) -> bool;
+    /// Whether it is null, `""`, `0`, `false`, `[]` or `{}`.
+    fn is_zero(self) -> bool;
     /// In the order of their names.
     fn members(self) -> impl Iterator<Item = (Cow<'a, str>, Self)>;
     fn items(self) -> impl Iterator<Item = Self>;
@@ -41,6 +43,10 @@ impl<'a> Json<'a> for &'a Value {
 
     fn is_array(self) -> bool {
         Value::is_array(self)
+    }
+
+    fn is_zero(self) -> bool {
+        Schema::Any.is_zero(self)
     }
 
     fn members(self) -> impl Iterator<Item = (Cow<'a, str>, Self)> {
@@ -68,6 +74,13 @@ impl<'a> Json<'a> for RawJson<'a> {
 
     fn is_array(self) -> bool {
         self.as_bytes().starts_with(b"[")
+    }
+
+    fn is_zero(self) -> bool {
+        matches!(
+            self.as_bytes(),
+            b"null" | b"\"\"" | b"0" | b"false" | b"[]" | b"{}"
+        )
     }
 
     fn members(self) -> impl Iterator<Item = (Cow<'a, str>, Self)> {
@@ -154,6 +167,14 @@ impl Changes {
             let Some(inner) = field.map(|it| &it.schema).or_else(|| known(schema, name)) else {
                 continue;
             };
+            // The server writes an unset field for a client that did not.
+            if was.is_none()
+                && old.is_some_and(J::is_object)
+                && is.is_some_and(J::is_zero)
+                && field.is_some_and(|it| it.is_unset_as_zero())
+            {
+                continue;
+            }
             // In Go, a structure that is no pointer is there whenever its parent is.
             let implied = matches!(inner, Schema::Object(_))
                 && field.is_some_and(|field| field.zero == Zero::Written);

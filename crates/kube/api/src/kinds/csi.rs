@@ -152,6 +152,12 @@ impl Definition for DriverNodes {
     };
     const BEHAVIOUR: Behaviour = BEHAVIOUR;
 
+    fn default(object: &mut CSINode) {
+        for driver in &mut object.spec.drivers {
+            driver.topology_keys.get_or_insert_default();
+        }
+    }
+
     fn validate(object: &CSINode, errors: &mut Errors) {
         let field = Path::new("spec.drivers");
         let mut names = BTreeSet::new();

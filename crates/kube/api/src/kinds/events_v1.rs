@@ -3,8 +3,8 @@
 
 use super::conditions::ZERO_TIME_SECONDS;
 use super::event::{self, Events};
-use super::typed::{Definition, selectable};
-use crate::kind::{Behaviour, Descriptor, Form, Part};
+use super::typed::{Definition, Typed, selectable};
+use crate::kind::{Behaviour, Descriptor, Form, Kind as _, Part};
 use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
@@ -43,6 +43,7 @@ fn show(mut stored: Value) -> Value {
 fn store(mut own: Value) -> Value {
     rename(&mut own, |(own, stored)| (own, stored));
     own["apiVersion"] = event::DESCRIPTOR.api_version().into();
+    Typed::<Events>::new().schema().write_unset(&mut own);
     own
 }
 

@@ -34,7 +34,7 @@ impl Definition for LimitRanges {
     };
 
     fn default(object: &mut LimitRange) {
-        let limits = object.spec.iter_mut().flat_map(|spec| &mut spec.limits);
+        let limits = object.spec.get_or_insert_default().limits.iter_mut();
         for item in limits.filter(|item| item.type_ == "Container") {
             // Of equal names the last one stays.
             let defaults = [&item.max, &item.default].into_iter().flatten();

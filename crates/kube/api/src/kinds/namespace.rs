@@ -79,6 +79,9 @@ impl Definition for Namespaces {
         object.spec.clone_from(&old.spec);
         if part == Part::Main {
             object.status.clone_from(&old.status);
+        } else {
+            let phase = &mut object.status.get_or_insert_default().phase;
+            phase.get_or_insert_with(|| "Active".to_owned());
         }
     }
 

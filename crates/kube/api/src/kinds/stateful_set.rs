@@ -73,6 +73,9 @@ impl Definition for StatefulSets {
         spec.replicas.get_or_insert(1);
         spec.revision_history_limit.get_or_insert(10);
         spec.service_name.get_or_insert_default();
+        if let Some(ordinals) = &mut spec.ordinals {
+            ordinals.start.get_or_insert(0);
+        }
         let strategy = spec.update_strategy.get_or_insert_default();
         if strategy.type_.as_deref().unwrap_or("").is_empty() {
             strategy.type_ = Some("RollingUpdate".to_owned());

@@ -260,6 +260,7 @@ impl<D: Definition> Typed<D> {
             warnings.extend(D::warnings(object));
         }
         let (mut object, _) = Self::encode(object, json)?;
+        Self::new().schema().write_unset(&mut object);
         if let Some(form) = D::FORM {
             object = (form.store)(object);
         }

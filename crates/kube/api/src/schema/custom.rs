@@ -80,6 +80,7 @@ fn field(name: &str, schema: Schema) -> Field {
         schema,
         zero: Zero::Distinct,
         default: None,
+        is_always_written: false,
         number: 0,
         facts: "",
     }

@@ -1,10 +1,9 @@
 //! Schemas of the kinds' types, as an OpenAPI 3.0 document holds them: named as Kubernetes names them, with descriptions,
 //! required fields, how lists and maps merge, and which kind a type is.
 //!
-//! Names, descriptions and types are k8s-openapi's. Merge rules and choices are those of the tree.
-//! Default values are not given: the server fills them in by itself.
+//! Names, descriptions and types are k8s-openapi's. Merge rules, choices and defaults are those of the tree.
 
-use super::{Field, Schema, table};
+use super::{Field, Scalar, Schema, Zero, table};
 use crate::kind::Descriptor;
 use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::autoscaling::v1::Scale;
@@ -122,18 +121,27 @@ impl Definitions {
         let mut definitions = self.generator.take_definitions(true);
         definitions.append(&mut self.lists);
         for (name, schema) in &mut definitions {
-            optional_names(name, schema);
+            optional_fields(name, schema);
             wide_types(name, schema);
             add_facts(name, schema);
+        }
+        // Clients join the documents of all groups, so a kind is named also where another embeds it.
+        for name in definitions
+            .keys()
+            .filter(|name| name.starts_with("io.k8s.api."))
+        {
+            let mut kinds = table::kinds().iter();
+            if let Some([api_version, kind, _]) =
+                kinds.find(|it| it[2] == short(name) && it[0] != "*")
+            {
+                let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
+                self.of_kind(name, group, version, kind);
+            }
         }
         for (name, kind) in self.kinds {
             let Some(schema) = definitions.get_mut(&name) else {
                 continue;
             };
-            // k8s-openapi requires every object's metadata; Kubernetes only where a manifest cannot do without.
-            if name != "io.k8s.api.core.v1.Event" {
-                without_required(schema, "metadata");
-            }
             match &mut schema["x-kubernetes-group-version-kind"] {
                 Value::Array(kinds) => kinds.push(kind),
                 none => *none = json!([kind]),
@@ -160,7 +168,11 @@ fn without_required(schema: &mut Value, field: &str) {
     }
 }
 
-fn optional_names(name: &str, schema: &mut Value) {
+fn optional_fields(name: &str, schema: &mut Value) {
+    // k8s-openapi requires every object's metadata; Kubernetes only where a manifest cannot do without.
+    if name.starts_with("io.k8s.") && name != "io.k8s.api.core.v1.Event" {
+        without_required(schema, "metadata");
+    }
     let optional = name
         .strip_prefix("io.k8s.api.core.v1.")
         .is_some_and(|name| NAME_IS_OPTIONAL.contains(&name));
@@ -174,6 +186,12 @@ fn wide_types(name: &str, schema: &mut Value) {
     let Some(schema) = schema.as_object_mut() else {
         return;
     };
+    // Any value may stand there, such as the default or the `items` of a CRD's field.
+    if name.starts_with("io.k8s.")
+        && (name.ends_with(".v1.JSON") || name.contains(".JSONSchemaPropsOr"))
+    {
+        schema.retain(|keyword, _| keyword == "description");
+    }
     if schema.remove("x-kubernetes-int-or-string").is_none() {
         return;
     }
@@ -222,12 +240,24 @@ fn choose(place: &mut Map<String, Value>, values: &str) {
         Some(Value::Object(items)) => items,
         _ => place,
     };
-    place.insert("enum".into(), values.split(',').collect());
+    let values = values.split(',').map(|it| it.replace('~', " "));
+    place.insert("enum".into(), values.collect());
 }
 
 fn annotate(place: &mut Map<String, Value>, field: &Field) {
     if matches!(field.schema, Schema::List(_)) {
         place.insert("x-kubernetes-list-type".into(), "atomic".into());
+    }
+    // Tools that merge lists take the default for a key that an item lacks.
+    let zero = match field.schema {
+        Schema::Scalar(Scalar::Text) => Some(json!("")),
+        Schema::Scalar(Scalar::Flag) => Some(json!(false)),
+        Schema::Scalar(Scalar::Int32 | Scalar::Int64) => Some(json!(0)),
+        _ => None,
+    };
+    if let Some(default) = (field.default.clone()).or(zero.filter(|_| field.zero == Zero::Written))
+    {
+        place.insert("default".into(), default);
     }
     for (name, value) in table::facts(field.facts) {
         let extension = format!("x-kubernetes-{name}");
@@ -288,6 +318,16 @@ mod tests {
     fn what_kubernetes_does_not_require_is_not_required() {
         let all = all();
         assert_eq!(all["io.k8s.api.core.v1.Pod"].get("required"), None);
+        let mut apps = Definitions::new();
+        kinds::by_kind("apps/v1", "StatefulSet")
+            .unwrap()
+            .define(&mut apps);
+        let claim = &apps.finish()["io.k8s.api.core.v1.PersistentVolumeClaim"];
+        assert_eq!(claim.get("required"), None);
+        assert_eq!(
+            claim["x-kubernetes-group-version-kind"][0]["kind"],
+            "PersistentVolumeClaim"
+        );
         assert_eq!(
             all["io.k8s.api.core.v1.SecretKeySelector"]["required"],
             json!(["key"])
@@ -336,6 +376,17 @@ mod tests {
         assert_eq!(families["items"]["enum"], json!(["", "IPv4", "IPv6"]));
         let policy = &all["io.k8s.api.core.v1.PodSpec"]["properties"]["restartPolicy"];
         assert_eq!(policy["enum"], json!(["Always", "Never", "OnFailure"]));
+        let request = &all["io.k8s.api.certificates.v1.CertificateSigningRequestSpec"];
+        assert_eq!(
+            request["properties"]["usages"]["items"]["enum"][1],
+            "cert sign"
+        );
+    }
+
+    #[test]
+    fn the_key_of_a_list_has_its_default() {
+        let port = &all()["io.k8s.api.core.v1.ServicePort"]["properties"];
+        assert_eq!(port["protocol"]["default"], "TCP");
     }
 
     #[test]

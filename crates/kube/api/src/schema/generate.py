@@ -75,14 +75,15 @@ def describe(name, parent=None):
         spelled, values = resolve(go, scope)
         describe(spelled.lstrip("*[]{}"), None if field else schema)
         always = "omitempty" not in options or spelled in ("Quantity", "IntOrString")
-        if always and spelled[0] != "*" and spelled not in structs and "Time" not in spelled:
+        is_time = spelled in ("Time", "MicroTime") and "omitzero" not in options
+        if is_time or (always and spelled not in structs):
             spelled += "!"
         own = schema.get("properties", {}).get(field, {})
         words = [number, field or "-", spelled, *facts(own)]
-        if field in KEYS and own.get("default", {}) != {}:
+        if own.get("default") or (field in KEYS and own.get("default", {}) != {}):
             words.append(f"default={json.dumps(own['default'])}")
         if values:
-            words.append(f"enum={','.join(values)}")
+            words.append(f"enum={','.join(values).replace(' ', '~')}")
         lines.append(" ".join(words))
 
 

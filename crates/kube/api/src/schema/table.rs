@@ -6,9 +6,9 @@
 //! line `NUMBER NAME TYPE FACTS` for each field.
 //! - The name `-` embeds a structure, as Go's `json:",inline"` does.
 //! - Before a type, `*` is a pointer, `[]` a list and `{}` a map. Behind it, `!` says that JSON has
-//!   the zero value too.
+//!   the zero value too. That of a pointer or a time is `null`.
 //! - A fact is `NAME=VALUE`. The name is `enum`, `default`, or that of an `x-kubernetes-` extension
-//!   of OpenAPI. A list without `list-type` is atomic.
+//!   of OpenAPI. In `enum`, `~` is a space. A list without `list-type` is atomic.
 
 use super::{Field, Members, Object, Scalar, Schema, Source, Zero};
 use std::sync::{LazyLock, OnceLock};
@@ -105,9 +105,10 @@ fn read(lines: &'static str) -> Option<Members> {
             continue;
         }
         let schema = schema(spelled.trim_matches(['*', '!']), facts)?;
+        let is_always_written = spelled.ends_with('!') || structure(spelled).is_some();
         let zero = if spelled.starts_with('*') {
             Zero::Distinct
-        } else if spelled.ends_with('!') || structure(spelled).is_some() {
+        } else if is_always_written && !schema.is_time() {
             Zero::Written
         } else {
             Zero::Omitted
@@ -117,12 +118,15 @@ fn read(lines: &'static str) -> Option<Members> {
             name: name.into(),
             schema,
             zero,
+            is_always_written,
             default: default.transpose().ok()?,
             number,
             facts,
         });
     }
     members.fields.sort_by(|a, b| a.name.cmp(&b.name));
+    let always_written = members.fields.iter().filter(|it| it.is_always_written);
+    members.always_written = always_written.cloned().collect();
     Some(members)
 }
 

@@ -96,6 +96,10 @@ impl Field {
 
     fn zeros(&self, value: &Value) -> Zeros {
         match (&self.schema, value) {
+            // Stored objects have these, and decoders read them as no value.
+            (_, Value::Null) if self.is_always_written && self.zero != Zero::Written => {
+                Zeros::Nothing
+            }
             _ if !self.omits(value) => self.schema.zeros(value),
             // The decoder of a kind checks these two if they are there.
             _ if matches!(&*self.name, "apiVersion" | "kind") => Zeros::Doubtful,

@@ -66,7 +66,7 @@ impl OpenApi {
             return Some(found.clone());
         }
         let made = match &wanted {
-            Wanted::V3(_) => Document::json(&v3_document(first.group, first.version, &kinds).0),
+            Wanted::V3(_) => Document::json(&v3_document(first.group, first.version, &kinds)),
             form => Document::new(&self.extended_v2(form, &kinds).ok()?),
         };
         let made = Document { digest, ..made };
@@ -143,7 +143,7 @@ fn v2_part(kind: &KindRef, whole: &Swagger) -> Value {
     part
 }
 
-/// The paths of a custom kind. kubectl would send strategic merge patches if they were offered.
+/// The paths of a custom kind.
 pub(super) fn paths(
     kind: &KindRef,
     object: &str,
@@ -151,11 +151,12 @@ pub(super) fn paths(
     definitions: &mut Definitions,
 ) -> Map<String, Value> {
     let mut paths = Map::new();
-    operations::of_kind(&mut paths, kind.descriptor(), object, shared, definitions);
-    for item in paths.values_mut() {
-        if let Some(Value::Object(media)) = item.pointer_mut("/patch/requestBody/content") {
-            media.remove("application/strategic-merge-patch+json");
-        }
-    }
+    operations::of_kind(
+        &mut paths,
+        (kind.descriptor(), kind.behaviour()),
+        object,
+        shared,
+        definitions,
+    );
     paths
 }

@@ -1,8 +1,8 @@
 //! Paths and operations of a kind, as an OpenAPI 3.0 document lists them.
 
-use super::root;
+use super::{parameters, root};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{DeleteOptions, Patch, Status};
-use pontoon_api::kind::Subresource;
+use pontoon_api::kind::{Behaviour, Subresource};
 use pontoon_api::schema::{Definitions, REFERENCE};
 use pontoon_api::{Descriptor, Scope, Verb};
 use serde_json::{Map, Value, json};
@@ -30,13 +30,14 @@ impl Shared {
 /// What one operation is about.
 struct Subject<'a> {
     descriptor: &'a Descriptor,
+    behaviour: Behaviour,
     /// The subresource, if it is one's.
     part: Option<&'a Subresource>,
     /// The type of its bodies; `None` where it answers text or takes the connection over.
     body: Option<&'a str>,
 }
 
-/// Patches that are computed from a kind's schema and those that need none.
+/// The last needs a built-in kind. kubectl would send it for a custom kind if it were offered.
 const PATCHES: [&str; 4] = [
     "application/apply-patch+yaml",
     "application/json-patch+json",
@@ -44,12 +45,19 @@ const PATCHES: [&str; 4] = [
     "application/strategic-merge-patch+json",
 ];
 
-const BODIES: [&str; 2] = ["application/json", "application/yaml"];
+/// The first two are for every kind, the third for built-in kinds, and the others for their lists.
+const ANSWERS: [&str; 5] = [
+    "application/json",
+    "application/yaml",
+    "application/vnd.kubernetes.protobuf",
+    "application/json;stream=watch",
+    "application/vnd.kubernetes.protobuf;stream=watch",
+];
 
 /// Adds the paths of a kind whose objects have the type `object`.
 pub(super) fn of_kind(
     paths: &mut Map<String, Value>,
-    descriptor: &Descriptor,
+    (descriptor, behaviour): (&Descriptor, Behaviour),
     object: &str,
     shared: &Shared,
     definitions: &mut Definitions,
@@ -65,6 +73,7 @@ pub(super) fn of_kind(
     let one = format!("{collection}/{{name}}");
     let subject = Subject {
         descriptor,
+        behaviour,
         part: None,
         body: Some(object),
     };
@@ -88,6 +97,7 @@ pub(super) fn of_kind(
         let own = (part.kind == descriptor.kind && part.name != "log").then_some(object);
         let subject = Subject {
             descriptor,
+            behaviour,
             part: Some(part),
             body: other.as_deref().or(own),
         };
@@ -133,10 +143,6 @@ impl Subject<'_> {
             ..
         } = *self.descriptor;
         let part = self.part.map_or("", |part| part.name);
-        let everywhere = verb == Verb::List
-            && self.descriptor.scope == Scope::Namespaced
-            && !path.contains("{namespace}");
-        let text = self.body.is_none();
         let about = self.part.map_or((group, version, kind), |part| {
             (
                 part.group.unwrap_or(group),
@@ -144,27 +150,70 @@ impl Subject<'_> {
                 part.kind,
             )
         });
+        let mut tag = self.group_name();
+        tag[..1].make_ascii_lowercase();
         let mut operation = json!({
             "description": format!("{action} {part}{}{kind}", if part.is_empty() { "" } else { " of " }),
-            "operationId": format!(
-                "{action}{}{version}{kind}{part}{}", group.replace('.', ""),
-                if everywhere { "ForAllNamespaces" } else { "" }
-            ),
-            "parameters": parameters(verb),
-            "x-kubernetes-action": if text && part != "log" { "connect" } else { action },
+            "operationId": self.operation_id(path, verb, action),
+            "tags": [format!("{tag}_{version}")],
+            "x-kubernetes-action": if self.connects() { "connect" } else { action },
             "x-kubernetes-group-version-kind": {"group": about.0, "version": about.1, "kind": about.2},
             "responses": self.responses(verb, shared),
         });
+        if let Some(parameters) = parameters::of(verb, part) {
+            operation["parameters"] = parameters;
+        }
         if let Some(type_) = self.request(verb, shared) {
-            let media: &[&str] = if type_ == shared.patch {
-                &PATCHES
-            } else {
-                &BODIES
+            let media: &[&str] = match (verb, self.behaviour.custom) {
+                (Verb::Patch, is_custom) => &PATCHES[..4 - usize::from(is_custom)],
+                (_, true) => &ANSWERS[..2],
+                (_, false) => &["*/*"],
             };
-            operation["requestBody"] =
-                json!({"required": verb != Verb::Delete, "content": content(media, type_)});
+            let content = content(media, type_);
+            operation["requestBody"] = match type_ == shared.delete {
+                true => json!({"content": content}),
+                false => json!({"content": content, "required": true}),
+            };
         }
         operation
+    }
+
+    /// Whether the operation takes the connection over.
+    fn connects(&self) -> bool {
+        self.body.is_none() && self.part.is_some_and(|it| it.name != "log")
+    }
+
+    /// As Kubernetes names it, such as `listAppsV1NamespacedDeployment`. Generated clients name
+    /// their functions after it.
+    fn operation_id(&self, path: &str, verb: Verb, action: &str) -> String {
+        let (word, qualifier) = match verb {
+            _ if self.connects() => ("connect", capitalized(action)),
+            Verb::Get => ("read", String::new()),
+            Verb::Update => ("replace", String::new()),
+            Verb::Create => ("create", String::new()),
+            Verb::DeleteCollection => ("delete", "Collection".to_owned()),
+            _ => (action, String::new()),
+        };
+        let (namespaced, everywhere) = match self.descriptor.scope {
+            Scope::Cluster => ("", ""),
+            Scope::Namespaced if path.contains("{namespace}") => ("Namespaced", ""),
+            Scope::Namespaced => ("", "ForAllNamespaces"),
+        };
+        let (group, kind) = (self.group_name(), self.descriptor.kind);
+        let [version, part] =
+            [self.descriptor.version, self.part.map_or("", |it| it.name)].map(capitalized);
+        format!("{word}{group}{version}{qualifier}{namespaced}{kind}{part}{everywhere}")
+    }
+
+    /// `RbacAuthorization` of `rbac.authorization.k8s.io`. A custom group's words are reversed.
+    fn group_name(&self) -> String {
+        let group = self.descriptor.group;
+        let words = |group: &str| String::from_iter(group.split(['.', '-']).map(capitalized));
+        match group {
+            "" => "Core".to_owned(),
+            _ if self.behaviour.custom => group.rsplit('.').map(words).collect(),
+            _ => words(group.trim_end_matches(".k8s.io")),
+        }
     }
 
     /// The type of the body that is sent.
@@ -178,24 +227,44 @@ impl Subject<'_> {
     }
 
     fn responses(&self, verb: Verb, shared: &Shared) -> Value {
+        let refusal = json!({"description": "Unauthorized"});
         let Some(body) = self.body else {
-            let text = json!({"text/plain": {"schema": {"type": "string"}}});
-            return json!({"200": {"description": "OK", "content": text}});
+            let media = if self.connects() { "*/*" } else { "text/plain" };
+            let text = json!({media: {"schema": {"type": "string"}}});
+            return json!({"200": {"description": "OK", "content": text}, "401": refusal});
         };
+        let mut responses = json!({"401": refusal});
         let list = format!("{body}List");
-        let type_ = match verb {
-            Verb::List => &list,
-            Verb::Delete | Verb::DeleteCollection => &shared.status,
-            _ => body,
+        let (type_, codes): (&str, &[&str]) = match verb {
+            Verb::List => (&list, &["200"]),
+            Verb::Delete if self.behaviour.answers_deleted => (body, &["200", "202"]),
+            Verb::Delete => (&shared.status, &["200", "202"]),
+            Verb::DeleteCollection => (&shared.status, &["200"]),
+            Verb::Create => (body, &["200", "201", "202"]),
+            Verb::Update | Verb::Patch => (body, &["200", "201"]),
+            Verb::Get | Verb::Watch => (body, &["200"]),
         };
-        let mut responses =
-            json!({"200": {"description": "OK", "content": content(&BODIES, type_)}});
-        if matches!(verb, Verb::Create | Verb::Update) {
-            responses["201"] =
-                json!({"description": "Created", "content": content(&BODIES, type_)});
+        let media = match verb {
+            _ if self.behaviour.custom => &ANSWERS[..2],
+            Verb::List => &ANSWERS,
+            _ => &ANSWERS[..3],
+        };
+        for code in codes {
+            let description = match *code {
+                "201" => "Created",
+                "202" => "Accepted",
+                _ => "OK",
+            };
+            responses[code] = json!({"description": description, "content": content(media, type_)});
         }
         responses
     }
+}
+
+fn capitalized(word: &str) -> String {
+    let mut letters = word.chars();
+    let first = letters.next().map(|it| it.to_ascii_uppercase());
+    first.into_iter().chain(letters).collect()
 }
 
 fn content(media: &[&str], type_: &str) -> Value {
@@ -219,40 +288,4 @@ const fn method(verb: Verb) -> Option<(&'static str, &'static str)> {
         Verb::DeleteCollection => ("delete", "deletecollection"),
         Verb::Watch => return None,
     })
-}
-
-fn parameters(verb: Verb) -> Value {
-    let names: &[(&str, &str)] = match verb {
-        Verb::Create | Verb::Update | Verb::Patch => &[
-            ("dryRun", "string"),
-            ("fieldManager", "string"),
-            ("fieldValidation", "string"),
-            ("pretty", "string"),
-        ],
-        Verb::Delete => &[
-            ("dryRun", "string"),
-            ("gracePeriodSeconds", "integer"),
-            ("pretty", "string"),
-            ("propagationPolicy", "string"),
-        ],
-        Verb::List | Verb::DeleteCollection => &[
-            ("allowWatchBookmarks", "boolean"),
-            ("continue", "string"),
-            ("fieldSelector", "string"),
-            ("labelSelector", "string"),
-            ("limit", "integer"),
-            ("resourceVersion", "string"),
-            ("resourceVersionMatch", "string"),
-            ("sendInitialEvents", "boolean"),
-            ("timeoutSeconds", "integer"),
-            ("watch", "boolean"),
-        ],
-        _ => &[("pretty", "string"), ("resourceVersion", "string")],
-    };
-    let parameter = |(name, type_): &(&str, &str)| {
-        json!({
-            "name": name, "in": "query", "schema": {"type": type_, "uniqueItems": true},
-        })
-    };
-    names.iter().map(parameter).collect()
 }

@@ -59,12 +59,14 @@ static PATH_ITEM: Message = Message {
 
 static OPERATION: Message = Message {
     members: &[
+        ("tags", 1, How::Texts),
         ("description", 3, How::Text),
         ("operationId", 5, How::Text),
         ("produces", 6, How::Texts),
         ("consumes", 7, How::Texts),
         ("parameters", 8, How::Parameters),
         ("responses", 9, How::Named(1, &[1], &RESPONSE)),
+        ("schemes", 10, How::Texts),
     ],
     extensions: Some(13),
 };

@@ -32,10 +32,31 @@ fn operations_say_which_kind_they_are_of_and_how_it_can_be_patched() {
     assert!(patch["application/strategic-merge-patch+json"].is_object());
     let scale =
         &apps["paths"]["/apis/apps/v1/namespaces/{namespace}/deployments/{name}/scale"]["put"];
-    let body = &scale["requestBody"]["content"]["application/json"]["schema"]["$ref"];
+    let body = &scale["requestBody"]["content"]["*/*"]["schema"]["$ref"];
     assert_eq!(body, "#/components/schemas/io.k8s.api.autoscaling.v1.Scale");
     let everywhere = &apps["paths"]["/apis/apps/v1/deployments"]["get"];
     assert_eq!(everywhere["x-kubernetes-action"], "list");
+    assert_eq!(
+        everywhere["operationId"],
+        "listAppsV1DeploymentForAllNamespaces"
+    );
+    assert_eq!(
+        scale["operationId"],
+        "replaceAppsV1NamespacedDeploymentScale"
+    );
+}
+
+#[test]
+fn version_2_says_of_every_kind_which_definition_is_its_own() {
+    let document = text(OpenApi::new().v2());
+    let definitions = document["definitions"].as_object().unwrap().values();
+    let named = definitions.filter_map(|it| it["x-kubernetes-group-version-kind"].as_array());
+    let named = Vec::from_iter(named.flatten());
+    for kind in built_in() {
+        let it = kind.descriptor();
+        let name = json!({"group": it.group, "version": it.version, "kind": it.kind});
+        assert_eq!(named.iter().filter(|it| ***it == name).count(), 1, "{name}");
+    }
 }
 
 #[test]
@@ -82,7 +103,7 @@ fn version_2_has_references_with_neighbours_and_no_one_of() {
     let quantity = &document["definitions"]["io.k8s.apimachinery.pkg.api.resource.Quantity"];
     assert_eq!(quantity["type"], "string");
     let text = document.to_string();
-    for word in ["oneOf", "allOf", "enum"] {
+    for word in ["oneOf", "allOf"] {
         assert!(!text.contains(&format!("\"{word}\":[")), "{word}");
     }
 }
@@ -112,6 +133,6 @@ fn version_3_has_no_empty_list_that_go_would_drop() {
         }
     }
     for (group, version) in versions() {
-        check(&group, &v3_document(&group, &version, &[]).0);
+        check(&group, &v3_document(&group, &version, &[]));
     }
 }

@@ -25,30 +25,39 @@ pub(super) fn document(
 }
 
 fn operation(operation: &mut Value) {
-    parameters(&mut operation["parameters"]);
     let Some(operation) = operation.as_object_mut() else {
         return;
     };
+    operation
+        .get_mut("parameters")
+        .into_iter()
+        .for_each(parameters);
+    let mut consumes = json!(["*/*"]);
     if let Some(mut request) = operation.remove("requestBody") {
-        let required = request["required"].take();
-        let (media, schema) = content(&mut request);
-        operation.insert("consumes".into(), media);
+        let schema;
+        (consumes, schema) = content(&mut request);
+        for (name, value) in [
+            ("name", json!("body")),
+            ("in", json!("body")),
+            ("schema", schema),
+        ] {
+            request[name] = value;
+        }
         if let Some(Value::Array(parameters)) = operation.get_mut("parameters") {
-            parameters.push(
-                json!({"name": "body", "in": "body", "required": required, "schema": schema}),
-            );
+            parameters.push(request);
         }
     }
     let mut produces = json!([]);
     let responses = operation
         .get_mut("responses")
         .and_then(Value::as_object_mut);
-    for response in responses.into_iter().flat_map(Map::values_mut) {
-        let (media, schema) = content(response);
-        response["schema"] = schema;
-        produces = media;
+    let responses = responses.into_iter().flat_map(Map::values_mut);
+    for response in responses.filter(|it| it.get("content").is_some()) {
+        (produces, response["schema"]) = content(response);
     }
+    operation.insert("consumes".into(), consumes);
     operation.insert("produces".into(), produces);
+    operation.insert("schemes".into(), json!(["https"]));
 }
 
 /// Takes `content` out: its media types and the one schema they share.
@@ -79,8 +88,7 @@ fn parameters(parameters: &mut Value) {
     }
 }
 
-/// A reference may have neighbours and needs no `allOf`; there is no `oneOf`. Kubernetes gives the values of a field in version 3
-/// alone: makers of clients trip over them.
+/// A reference may have neighbours and needs no `allOf`. There is no `oneOf`, and Kubernetes gives defaults in version 3 alone.
 fn schema(node: &mut Value) {
     match node {
         Value::Array(items) => items.iter_mut().for_each(schema),
@@ -96,8 +104,8 @@ fn schema(node: &mut Value) {
                 map.remove("oneOf");
                 map.insert("type".into(), "string".into());
             }
-            if map.get("enum").is_some_and(Value::is_array) {
-                map.remove("enum");
+            if map.get("default").is_some_and(|it| !it.is_object()) {
+                map.remove("default");
             }
             if let Some(Value::String(reference)) = map.get_mut("$ref") {
                 *reference = reference.replace(REFERENCE, OLD_REFERENCE);

@@ -21,8 +21,7 @@ pub(super) fn default(spec: &mut ResourceClaimSpec) {
         .devices
         .get_or_insert_default()
         .requests
-        .iter_mut()
-        .flatten()
+        .get_or_insert_default()
     {
         if let Some(it) = &mut request.exactly {
             amount(&mut it.allocation_mode, &mut it.count);

@@ -82,7 +82,9 @@ mod tests {
         let pod = |status: &Value| json!({"metadata": {"namespace": "n", "name": "p"}, "spec": {"nodeName": "n"}, "status": status});
         let short = |new: &Value, old: &Value| {
             let [new, old] = [new, old].map(|it| read_pod_status(it.clone()).ok());
-            Some(json!(reported_pod_status(new?, old?, "n").ok()?))
+            let mut pod = json!({"status": reported_pod_status(new?, old?, "n").ok()?});
+            Schema::by_name("Pod").write_unset(&mut pod);
+            Some(pod["status"].take())
         };
         for old in &statuses {
             for new in &statuses {
