@@ -65,6 +65,7 @@ fn next_pod(object: &Object) -> Option<&PodSpec> {
         Body::Pod(it) if it.controller().is_none() && it.is_ready() && !it.runs_to_completion() => {
             return Some(&it.spec);
         }
+        _ if object.has_failed_template() => return None,
         Body::Deployment(it) if it.status.ready_replicas > Some(0) => &it.spec.template,
         Body::StatefulSet(it) if it.status.ready_replicas > Some(0) => &it.spec.template,
         Body::DaemonSet(it) if it.status.number_ready > 0 => &it.spec.template,

@@ -77,6 +77,21 @@ impl Object {
     pub fn rolled_back(&self) -> Option<&str> {
         self.head().annotation(ROLLED_BACK)
     }
+
+    /// Whether a Deployment runs its last good revision in place of the template in its spec.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_failed_template(&self) -> bool {
+        matches!(&self.0, Body::Deployment(it) if has_failed_template(it))
+    }
+}
+
+pub(crate) fn has_failed_template(it: &Deployment) -> bool {
+    it.annotation(ROLLED_BACK).is_some_and(|why| {
+        let progressing = it.condition("Progressing");
+        progressing.is_some_and(|it| it.message.text() == why)
+            && !it.is_ahead_of(it.status.observed_generation)
+    })
 }
 
 /// Whether a Deployment's canary is available, and waits for its time or for a person.
@@ -93,10 +108,15 @@ pub(crate) fn pull_failure(deployment: &Head) -> Option<&str> {
 pub(crate) fn deployment(it: &Deployment) -> Rollout {
     let desired = it.spec.replicas.unwrap_or(1);
     let total = it.status.replicas.unwrap_or(0);
-    let updated = it.status.updated_replicas.unwrap_or(0);
+    let mut updated = it.status.updated_replicas.unwrap_or(0);
     let available = it.status.available_replicas.unwrap_or(0);
     let trial = it.condition(TRIAL);
-    let returns = trial.is_some() && it.annotation("rollout.pontoon/auto-rollback") == Some("true");
+    let mut returns =
+        trial.is_some() && it.annotation("rollout.pontoon/auto-rollback") == Some("true");
+    // What rolls out then is the good revision.
+    if has_failed_template(it) {
+        (updated, returns) = (total.saturating_sub(updated), true);
+    }
     if it.generation.unwrap_or(0) > it.status.observed_generation.unwrap_or(0) {
         Rollout::unobserved(&it.kind)
     } else if it.holds(sleep::CONDITION).is_some() {

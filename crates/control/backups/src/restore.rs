@@ -23,6 +23,7 @@ pub(crate) mod plan;
 mod preflight;
 mod replicas;
 pub(crate) mod request;
+mod rolled_back;
 pub(crate) mod scratch;
 mod space;
 mod step;

@@ -27,6 +27,7 @@ use history::Revisions;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::Resource as _;
+use pontoon_api::internal::rollout::{FAILED, GOOD};
 use pontoon_api::rollout::STANDING;
 use pontoon_api::volume::annotation;
 use pontoon_objects::internal::memory::rollback::Rollback;
@@ -186,7 +187,12 @@ impl Set {
 
     /// Whether it is the revision that a failed trial returns to.
     pub(crate) fn is_good(&self) -> bool {
-        self.annotation(STANDING) == Some(trial::GOOD)
+        self.annotation(STANDING) == Some(GOOD)
+    }
+
+    /// Whether its last trial ended in a rollback.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.annotation(STANDING) == Some(FAILED)
     }
 
     /// Its revision in the Deployment's history; 0 when it has none.
@@ -274,10 +280,14 @@ impl<'a> Rollout<'a> {
 
     /// `spec.replicas`, or none during sleep.
     pub(crate) fn replicas(&self) -> i32 {
-        if self.sleep.as_ref().is_some_and(Sleep::stays_asleep) {
+        if self.is_asleep() {
             return 0;
         }
         self.spec.replicas.unwrap_or(1)
+    }
+
+    fn is_asleep(&self) -> bool {
+        self.sleep.as_ref().is_some_and(Sleep::stays_asleep)
     }
 
     pub(crate) fn is_paused(&self) -> bool {

@@ -3,6 +3,9 @@
 pub mod compose_versions {
     pub use crate::compose_versions::*;
 }
+pub mod endpoints {
+    pub use crate::endpoints::*;
+}
 pub mod external_ips {
     pub use crate::traffic::external_ips::*;
 }

@@ -27,6 +27,8 @@ mod compat;
 mod compose_versions;
 pub mod devices;
 pub mod disruption;
+#[doc(hidden)]
+mod endpoints;
 mod error;
 pub mod fields;
 pub mod history;

@@ -8,7 +8,7 @@ pub mod migration;
 pub mod rollback;
 
 use crate::json::meta_text;
-use crate::notes::{CONFIG, Edit, ROLLBACK, ROUTING, SCALING, Topic};
+use crate::notes::{CONFIG, Edit, ROLLBACK, ROUTING, SCALING, SERVICE, Topic};
 use crate::{Draft, VerbError};
 use migration::Stage;
 use pontoon_state::records::Record;
@@ -73,7 +73,7 @@ pub fn record<'a>(view: &'a View, topic: Topic, subject: &Object) -> Option<&'a 
 pub fn records<'a>(view: &'a View, subject: &Object) -> impl Iterator<Item = &'a Arc<Object>> {
     let topics = TOPICS
         .into_iter()
-        .chain([ROLLBACK])
+        .chain([ROLLBACK, SERVICE])
         .filter(|it| it.is_about(&subject.key));
     topics.filter_map(move |topic| record(view, topic, subject))
 }

@@ -12,7 +12,7 @@ use crate::{Origin, Review, Stop};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
-use k8s_openapi::api::core::v1::{Event, Namespace};
+use k8s_openapi::api::core::v1::{Endpoints, Event, Namespace};
 use k8s_openapi::api::networking::v1::Ingress;
 use pontoon_api::Resource as _;
 use pontoon_state::records::MEMBERS;
@@ -65,7 +65,16 @@ pub const SCALING: Topic = Topic {
     resources: &[HorizontalPodAutoscaler::RESOURCE],
 };
 
-/// The last automatic rollback of a Deployment. It has only a record: clients read the annotation.
+/// That Endpoints have had a Service, and so go with it. It has only a record.
+#[doc(hidden)]
+pub const SERVICE: Topic = Topic {
+    annotation: "",
+    reason: "HasService",
+    suffix: ".service",
+    resources: &[Endpoints::RESOURCE],
+};
+
+/// The last rollback that a released server wrote into a Deployment's spec. It has only a record.
 pub(crate) const ROLLBACK: Topic = Topic {
     annotation: pontoon_api::rollout::ROLLED_BACK,
     reason: "RolledBack",

@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod devices;
+mod endpoints;
 mod error_rates;
 mod name_server;
 mod notes;

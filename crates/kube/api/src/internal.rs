@@ -14,8 +14,8 @@ pub mod protobuf {
 }
 pub mod rollout {
     pub use crate::rollout::{
-        AWAITING_IMAGES, FAILING_DURING, HEALTHY_FOR, MAX_ERROR_RATE, PREFETCH, PULL_FAILED,
-        READY_WITHIN,
+        AWAITING_IMAGES, FAILED, FAILING_DURING, GOOD, HEALTHY_FOR, MAX_ERROR_RATE, PREFETCH,
+        PULL_FAILED, READY_WITHIN,
     };
 }
 pub mod surge {

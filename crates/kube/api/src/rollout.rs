@@ -33,10 +33,16 @@ pub const MAX_ERROR_RATE: &str = "rollout.pontoon/max-error-rate";
 pub const FAILING_DURING: &str = "rollout.pontoon/failing-during";
 /// The revision whose canary a person has promoted.
 pub const PROMOTE: &str = "rollout.pontoon/promote";
-/// Set by the cluster on a Deployment: why its last change was rolled back.
+/// Set by the cluster on a Deployment, and on the ReplicaSet that failed: why it was rolled back.
 pub const ROLLED_BACK: &str = "rollout.pontoon/rolled-back";
-/// Set by the cluster on a ReplicaSet: `good`, `promoted` or `superseded`.
+/// Set by the cluster on a ReplicaSet: `good`, `promoted`, `superseded` or `failed`.
 pub const STANDING: &str = "rollout.pontoon/standing";
+/// The [`STANDING`] of the revision that a failed trial returns to.
+#[doc(hidden)]
+pub const GOOD: &str = "good";
+/// The [`STANDING`] of a revision that was rolled back.
+#[doc(hidden)]
+pub const FAILED: &str = "failed";
 /// Set by the cluster on a workload and on its template: digests of what the pods use.
 pub const CONFIG: &str = "rollout.pontoon/config";
 /// The type of the condition that a Deployment has while a revision is on trial.

@@ -9,7 +9,7 @@ use pontoon_api::{
     rollout::{Policy, ROLLED_BACK, TRIAL},
 };
 use pontoon_client::{Selection, target};
-use pontoon_diagnosis::fields;
+use pontoon_diagnosis::{fields, internal::Object};
 use serde_json::Value;
 
 const DOWNTIME: &str = "Its pods end before new ones start, so it is down meanwhile.";
@@ -88,7 +88,12 @@ impl Review<'_> {
 
     fn trial(&mut self, deployment: &Deployment, operation: &Operation) {
         let policy = Policy::read(&deployment.metadata, &mut Vec::new());
+        let is_rolled_back = Object::from(self.object).has_failed_template();
         match operation {
+            Operation::Restart if is_rolled_back => {
+                self.plan
+                    .warn("It tries the template again that was rolled back.");
+            }
             Operation::Restart if policy.canary.is_some() && policy.is_manual => {
                 self.plan
                     .warn("Only a canary starts. The other pods wait until you promote it.");
@@ -106,7 +111,7 @@ impl Review<'_> {
                     self.plan.warn("Not all pods of the canary are ready.");
                 }
             }
-            Operation::RollBack(_) => {
+            Operation::RollBack(_) if !is_rolled_back => {
                 let annotations = deployment.metadata.annotations.as_ref();
                 if let Some(why) = annotations.and_then(|it| it.get(ROLLED_BACK)) {
                     self.plan.warn(format!("It has gone back already: {why}"));

@@ -32,7 +32,9 @@ pub(crate) fn of(look: &Lookup<'_>, applied: &Value, present: &Value) -> Progres
         Body::Deployment(_) | Body::StatefulSet(_) | Body::DaemonSet(_) => {
             // The message names the revision, so that of an earlier rollback is another one.
             match object.rolled_back() {
-                Some(why) if before.rolled_back() != Some(why) => Failed(Wait::rolled_back(why)),
+                Some(why) if before.rolled_back() != Some(why) || object.has_failed_template() => {
+                    Failed(Wait::rolled_back(why))
+                }
                 _ if contains(&pod_spec(present), &pod_spec(applied)) => rollout(look, &object),
                 _ => Failed(Wait::TemplateChanged),
             }

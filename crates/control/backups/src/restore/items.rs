@@ -18,12 +18,14 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::Resource as _;
+use pontoon_objects::internal::{endpoints, members};
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::traffic::ports;
 use pontoon_objects::{Catalogue, Request, Target};
 use pontoon_state::{DecodeError, Key, Object, Summary as _, View};
 use pontoon_wire::internal::pontoon::v1 as wire;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Kinds that their controller makes again.
@@ -195,14 +197,16 @@ impl<'a> Planner<'a> {
         let pods = all().filter(|it| it.key.is::<Pod>());
         let addresses: BTreeSet<String> = pods.filter_map(own_address).collect();
         let replicas = stopped::ReplicaStates::of(all());
+        let good_revisions = super::rolled_back::GoodRevisions::of(all());
         let completed = completed_jobs::orders(all());
         let mut items = Vec::new();
         for object in all() {
-            let chain = std::iter::successors(Some(object), |it| {
+            let owner = |it: &Object| {
                 let owner = it.controller().or(it.meta.owners.first())?;
                 by_uid.get(&*owner.uid).copied()
-            });
-            let is_left_out = chain.take(OWNER_DEPTH).any(|it| self.is_left_out(it));
+            };
+            let mut chain = std::iter::successors(Some(object), |it| owner(it)).take(OWNER_DEPTH);
+            let is_left_out = chain.any(|it| self.is_left_out(it, owner(it)));
             let name = match &*object.key.resource {
                 Namespace::RESOURCE => self.to,
                 _ if object.key.namespace.is_empty() || is_ephemeral(object) => continue,
@@ -218,10 +222,17 @@ impl<'a> Planner<'a> {
             if item.action == Action::Create
                 && let Some(why) = reason_to_skip(object, &addresses).map_err(unreadable)?
             {
-                (item.action, item.notes) = (Action::Skip, vec![why.to_owned()]);
+                if object.key.is::<Endpoints>() && endpoints::hold_state(object) {
+                    members::put(&mut item.body, "subsets", Value::Null);
+                    item.notes
+                        .push("It comes back without the pods' former addresses.".into());
+                } else {
+                    (item.action, item.notes) = (Action::Skip, vec![why.to_owned()]);
+                }
             }
             if item.action == Action::Create {
                 replicas.stop_or_warn(&mut item);
+                good_revisions.restore(&mut item);
             }
             completed_jobs::replace_in_order(&mut item.body, &completed);
             items.push(item);
@@ -232,7 +243,12 @@ impl<'a> Planner<'a> {
     }
 
     /// Whether the cluster makes the object itself, or it was on its way out.
-    fn is_left_out(&self, object: &Object) -> bool {
+    fn is_left_out(&self, object: &Object, owner: Option<&Object>) -> bool {
+        // An operator may make a pod only once. One that still has its resource has its own pods.
+        let comes_with_owner = owner.is_some_and(|Object { key, .. }| {
+            Catalogue::of(self.view).definition(&key.resource).is_some()
+                && self.view.find(&key.resource, self.to, &key.name).is_none()
+        });
         let Key {
             resource,
             namespace,
@@ -245,11 +261,14 @@ impl<'a> Planner<'a> {
         object.meta.deleting
             || resource.ends_with(".pontoon")
             || PASSING.contains(&&**resource)
-            || (MADE_AGAIN.contains(&&**resource) && object.controller().is_some())
+            || (MADE_AGAIN.contains(&&**resource)
+                && object.controller().is_some()
+                && !comes_with_owner)
             || (&**resource, &**name) == (ConfigMap::RESOURCE, "kube-root-ca.crt")
             || ((&**namespace, &**name) == ("default", "kubernetes")
                 && OF_THE_API.contains(&&**resource))
             || (&**resource == Endpoints::RESOURCE
+                && !endpoints::hold_state(object)
                 && (self.contents.get(&Key::of::<Service>(namespace, name))).is_some_and(selects))
     }
 }

@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{
-    Namespace, PersistentVolumeClaim, Pod, Secret, Service, ServiceSpec,
+    Endpoints, Namespace, PersistentVolumeClaim, Pod, Secret, Service, ServiceSpec,
 };
 use k8s_openapi::api::networking::v1::Ingress;
 use k8s_openapi::api::rbac::v1::RoleBinding;
@@ -65,6 +65,12 @@ pub(super) fn renew(
                 notes.push(format!("It may use these host names again: {hosts}."));
             }
         }
+        // With this label, they would be deleted before their Service is back.
+        Endpoints::RESOURCE => remove_at(
+            object,
+            "/metadata/labels",
+            &["endpoints.kubernetes.io/managed-by"],
+        ),
         Pod::RESOURCE => remove_at(object, "/spec", &["nodeName", "ephemeralContainers"]),
         Service::RESOURCE => notes = free_addresses(object, destination),
         PersistentVolumeClaim::RESOURCE => {

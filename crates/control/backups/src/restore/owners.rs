@@ -7,7 +7,7 @@ use super::items::Planner;
 use super::plan::{Action, Item};
 use crate::limits::OBJECTS_PER_WRITE;
 use k8s_openapi::api::core::v1::{
-    LimitRange, Namespace, PersistentVolumeClaim, ResourceQuota, ServiceAccount,
+    Endpoints, LimitRange, Namespace, PersistentVolumeClaim, ResourceQuota, ServiceAccount,
 };
 use pontoon_api::Scope;
 use pontoon_objects::Catalogue;
@@ -23,6 +23,8 @@ pub(super) enum Rank {
     Namespace,
     Account,
     Claim,
+    /// Before their Service, whose controller would make new ones.
+    Endpoints,
     Passive,
     Limit,
     Custom,
@@ -34,6 +36,7 @@ pub(super) fn rank(item: &Item) -> Rank {
         (item.is::<Namespace>(), Rank::Namespace),
         (item.is::<ServiceAccount>(), Rank::Account),
         (item.is::<PersistentVolumeClaim>(), Rank::Claim),
+        (item.is::<Endpoints>(), Rank::Endpoints),
         (
             item.is::<ResourceQuota>() || item.is::<LimitRange>(),
             Rank::Limit,

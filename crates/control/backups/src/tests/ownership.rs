@@ -44,6 +44,30 @@ fn owner(object: &Value) -> &str {
 }
 
 #[tokio::test]
+async fn an_operators_pod_comes_back_only_together_with_its_resource() {
+    let stage = backed_up().await;
+    add_database(&stage, &[]);
+    let owners = json!([{"apiVersion": "example.test/v1", "kind": "Database", "name": "db", "uid": "db", "controller": true}]);
+    let pod = json!({"spec": {"containers": [{"name": "c", "image": "i"}]}});
+    stage.put(
+        object("v1", "Pod", "shop/db-1")
+            .with(pod)
+            .set("/metadata/ownerReferences", owners),
+    );
+    stage.back_up().await;
+    stage.remove("pods", "shop", "db-1");
+    stage.restore("", "", false).await.unwrap();
+    assert!(stage.get("pods", "shop", "db-1").is_null());
+    stage.remove(DATABASES, "shop", "db");
+    stage.restore("", "", false).await.unwrap();
+    let database = stage.get(DATABASES, "shop", "db");
+    assert_eq!(
+        database["metadata"]["uid"],
+        owner(&stage.get("pods", "shop", "db-1"))
+    );
+}
+
+#[tokio::test]
 async fn owners_and_status_come_back_in_one_transaction_whatever_the_order() {
     let stage = backed_up().await;
     stage.put(owned_by("egg", object("v1", "ConfigMap", "shop/hen")));
@@ -169,4 +193,55 @@ async fn a_restore_gives_no_volume_or_address_that_was_only_named() {
         "of an earlier team"
     );
     assert!(stage.get("endpoints", "shop", "e").is_null());
+}
+
+#[tokio::test]
+async fn endpoints_come_back_for_the_state_in_them_but_without_former_addresses() {
+    let stage = backed_up().await;
+    let pod = json!({"spec": {"containers": []}, "status": {"podIP": "10.244.0.9"}});
+    stage.put(owned_by("set", object("v1", "Pod", "shop/p").with(pod)));
+    let service = json!({"spec": {"clusterIP": "None", "selector": {"app": "db"}}});
+    stage.put(object("v1", "Service", "shop/db").with(service));
+    let endpoints = json!({"subsets": [{"addresses": [{"ip": "10.244.0.9"}]}]});
+    let mut endpoints = object("v1", "Endpoints", "shop/db").with(endpoints);
+    endpoints["metadata"]["annotations"] = json!({"initialize": "7001"});
+    stage.put(endpoints);
+    stage.back_up().await;
+    stage.remove("endpoints", "shop", "db");
+    ask(&stage, &request("")).await.unwrap();
+    let restored = stage.get("endpoints", "shop", "db");
+    assert_eq!(restored["metadata"]["annotations"]["initialize"], "7001");
+    assert!(restored["subsets"].is_null());
+}
+
+#[tokio::test]
+async fn a_deployment_that_was_rolled_back_comes_back_with_the_template_that_ran() {
+    let stage = backed_up().await;
+    let workload = |kind, name, image: &str, note: Value| {
+        let labels = json!({"app": "web"});
+        let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": image}]}});
+        let spec = json!({"selector": {"matchLabels": labels}, "template": template});
+        object("apps/v1", kind, name)
+            .set("/spec", spec)
+            .set("/metadata/annotations", note)
+    };
+    let note = json!({"rollout.pontoon/rolled-back": "it crashed"});
+    stage.put(workload("Deployment", "shop/web", "bad", note));
+    let uid = &stage.get("deployments.apps", "shop", "web")["metadata"]["uid"];
+    let owner = json!([{"apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": uid, "controller": true}]);
+    let good = workload(
+        "ReplicaSet",
+        "shop/web-1",
+        "good",
+        json!({"rollout.pontoon/standing": "good"}),
+    );
+    stage.put(good.set("/metadata/ownerReferences", owner));
+    stage.back_up().await;
+    stage.remove("deployments.apps", "shop", "web");
+    ask(&stage, &request("")).await.unwrap();
+    let restored = stage.get("deployments.apps", "shop", "web");
+    assert_eq!(
+        restored["spec"]["template"]["spec"]["containers"][0]["image"],
+        "good"
+    );
 }

@@ -5,7 +5,7 @@ use crate::controller::{Intent, Plan, PlanError};
 use crate::start_order::STARTED_REVISION;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
-use pontoon_api::internal::rollout::FAILING_DURING;
+use pontoon_api::internal::rollout::{FAILED, FAILING_DURING, GOOD};
 use pontoon_api::rollout::{CONFIG, PROMOTE, ROLLED_BACK, STANDING};
 use pontoon_api::schema::Schema;
 use pontoon_api::volume::annotation;
@@ -43,8 +43,11 @@ const NOT_COPIED: [&str; 13] = [
 
 /// The sets of a Deployment by what they are to it.
 pub(crate) struct Revisions<'a> {
-    /// The one with the present template, if it exists.
+    /// The one that is to have the pods, if it exists: that with the present template, or the good
+    /// one after a rollback.
     pub(crate) new: Option<&'a Set>,
+    /// The one with the present template, while it stays rolled back. It is among the old.
+    pub(crate) failed: Option<&'a Set>,
     /// All others, oldest first.
     pub(crate) old: Vec<&'a Set>,
 }
@@ -60,12 +63,29 @@ impl<'a> Revisions<'a> {
         };
         let new = find(&|found| found == template)
             .or_else(|| find(&|found| without_zeros(&found) == without_zeros(&template)));
+        // A failed set that returns after another revision gets a new trial.
+        let good = rollout.sets.iter().find(|set| set.is_good());
+        let failed = new.filter(|new| {
+            new.has_failed()
+                && good.is_some()
+                && rollout
+                    .sets
+                    .iter()
+                    .all(|set| set.revision() <= new.revision())
+                && rollout.trial_policy().rolls_back
+        });
+        let new = failed.and(good).or(new);
         let old = rollout
             .sets
             .iter()
             .filter(|set| new.is_none_or(|new| new.object.key != set.object.key))
             .collect();
-        Self { new, old }
+        Self { new, failed, old }
+    }
+
+    /// The one with the present template.
+    pub(crate) fn present(&self) -> Option<&'a Set> {
+        self.failed.or(self.new)
     }
 
     /// The new set and the old ones.
@@ -74,7 +94,7 @@ impl<'a> Revisions<'a> {
     }
 }
 
-/// The label [`TEMPLATE_HASH`] of the pods that have a Deployment's present template, once it has a set.
+/// The label [`TEMPLATE_HASH`] of the pods that a Deployment is to have, once it has their set.
 pub(crate) fn present_hash(
     view: &View,
     deployment: &Object,
@@ -84,12 +104,20 @@ pub(crate) fn present_hash(
         .content::<Deployment>()?
         .spec
         .map(|it| plain(it.template));
-    for set in view.of::<ReplicaSet>().owned_by(&deployment.meta.uid) {
-        if set.content()?.spec.and_then(|it| it.template).map(plain) == wanted {
-            return Ok(set.meta().labels.get(TEMPLATE_HASH).cloned());
+    let (mut present, mut good) = (None, None);
+    for stored in view.of::<ReplicaSet>().owned_by(&deployment.meta.uid) {
+        let (set, hash) = (stored.content()?, stored.meta().labels.get(TEMPLATE_HASH));
+        let standing = annotation(&set.metadata, STANDING);
+        good = good.or(hash.filter(|_| standing == Some(GOOD)));
+        let has_failed = standing == Some(FAILED);
+        if present.is_none() && set.spec.and_then(|it| it.template).map(plain) == wanted {
+            if !has_failed {
+                return Ok(hash.cloned());
+            }
+            present = hash;
         }
     }
-    Ok(None)
+    Ok(present.and(good).cloned())
 }
 
 /// An earlier version stored some zero values, and the next write of an object drops them. That
@@ -114,7 +142,7 @@ fn with_revision(history: &str, revision: &str) -> String {
     revisions[too_many..].join(",")
 }
 
-pub(super) fn without_hash(template: &PodTemplateSpec) -> PodTemplateSpec {
+fn without_hash(template: &PodTemplateSpec) -> PodTemplateSpec {
     let mut template = template.clone();
     if let Some(labels) = template
         .metadata
@@ -172,6 +200,7 @@ impl Rollout<'_> {
         replicas: i32,
     ) -> Result<bool, PlanError> {
         match revisions.new {
+            Some(_) if revisions.failed.is_some() => Ok(true),
             Some(set) => self.keep_new(plan, set, revisions),
             None => {
                 self.create_new(plan, revisions, replicas)?;
@@ -283,7 +312,7 @@ impl Rollout<'_> {
 
     /// The revision that the Deployment should name and does not yet.
     pub(crate) fn unwritten_revision<'r>(&self, revisions: &Revisions<'r>) -> Option<&'r str> {
-        let revision = revisions.new?.annotation(REVISION)?;
+        let revision = revisions.present()?.annotation(REVISION)?;
         (annotation(&self.deployment.metadata, REVISION) != Some(revision)).then_some(revision)
     }
 
@@ -298,6 +327,11 @@ impl Rollout<'_> {
             .old
             .iter()
             .filter(|set| !set.object.meta.deleting && !set.is_good())
+            .filter(|set| {
+                revisions
+                    .failed
+                    .is_none_or(|it| it.object.key != set.object.key)
+            })
             .collect();
         old.sort_by_key(|set| (set.revision(), set.created()));
         let surplus = old.len().saturating_sub(limit);

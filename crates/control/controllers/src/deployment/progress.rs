@@ -39,7 +39,13 @@ impl Rollout<'_> {
             conditions.set((PROGRESSING, "True", CREATED), message, true);
         }
         self.set_available(&mut conditions, &status);
-        if stage.is_some_and(Stage::is_holding) && !self.is_paused() {
+        let rollback = revisions
+            .failed
+            .map(|it| it.annotation(ROLLED_BACK).unwrap_or_default());
+        if let Some(message) = rollback {
+            // This is the one reason that kubectl, Helm, Argo CD and Flux take for a failure.
+            conditions.report((PROGRESSING, "False", TIMED_OUT), message.to_owned());
+        } else if stage.is_some_and(Stage::is_holding) && !self.is_paused() {
             let message = "The deadline does not run while the canary is available.".to_owned();
             conditions.set((PROGRESSING, "True", HELD), message, false);
         } else {
@@ -66,15 +72,17 @@ impl Rollout<'_> {
         self.set_sleeping(plan, &mut conditions.all, revisions, is_settled)?;
         status.conditions = Some(conditions.all);
         let revision = self.unwritten_revision(revisions);
-        if status != before || revision.is_some() {
+        // A released server has put the good template into the spec, and left its note.
+        let told = annotation(&self.deployment.metadata, ROLLED_BACK);
+        let note = rollback
+            .or(told.filter(|_| revision.is_none() && revisions.new.is_some_and(Set::is_good)));
+        if status != before || revision.is_some() || note != told {
             let mut value: serde_json::Value = self.owner.object.content()?;
             value["status"] = serde_json::to_value(status)?;
             if let Some(revision) = revision {
                 value["metadata"]["annotations"][REVISION] = revision.into();
             }
-            if !revisions.new.is_some_and(Set::is_good) {
-                annotate(&mut value, ROLLED_BACK, None);
-            }
+            annotate(&mut value, ROLLED_BACK, note);
             plan.writes
                 .push(Intent::update_status(self.owner.object, value));
         }
@@ -111,12 +119,25 @@ impl Rollout<'_> {
     fn counts(&self, revisions: &Revisions<'_>, before: &DeploymentStatus) -> DeploymentStatus {
         let sum = |count: fn(&Set) -> i32| revisions.all().map(count).sum::<i32>();
         let some = |count: i32| (count > 0).then_some(count);
-        let available = sum(Set::available);
+        let updated = revisions.present().map_or(0, Set::actual);
+        let actual = [
+            sum(Set::actual),
+            updated,
+            sum(Set::ready),
+            sum(Set::available),
+        ];
+        // Deployment tools wait until the counts reach `spec.replicas`. So sleep leaves them as they
+        // were when it began, with all pods available.
+        let [replicas, updated, ready, available] = match self.spec.replicas.unwrap_or(1) {
+            all if self.is_asleep() && revisions.failed.is_some() => [all, 0, all, all],
+            all if self.is_asleep() => [all; 4],
+            _ => actual,
+        };
         DeploymentStatus {
             observed_generation: self.deployment.metadata.generation,
-            replicas: some(sum(Set::actual)),
-            updated_replicas: some(revisions.new.map_or(0, Set::actual)),
-            ready_replicas: some(sum(Set::ready)),
+            replicas: some(replicas),
+            updated_replicas: some(updated),
+            ready_replicas: some(ready),
             available_replicas: some(available),
             unavailable_replicas: some(sum(Set::desired) - available),
             collision_count: before.collision_count,

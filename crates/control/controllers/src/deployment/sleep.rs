@@ -143,7 +143,10 @@ impl Rollout<'_> {
             && self.replicas() > 0
             && !self.is_recreate()
             && self.sets.iter().all(|set| set.desired() == 0)
-            && let Some(last) = self.sets.iter().max_by_key(|set| set.revision())
+            && let Some(last) = self
+                .sets
+                .iter()
+                .max_by_key(|set| (!set.has_failed(), set.revision()))
         {
             self.resize(plan, last, self.replicas())?;
         }

@@ -4,27 +4,27 @@
 //! ready, and then takes over the mark. The good template is never on trial, so a return to it has
 //! no canary and cannot be rolled back itself. A set that lost the mark to a newer one gets it back
 //! as soon as a person returns to it, so no rollback leads to the revision that they left.
+//!
+//! A rollback leaves the spec as its author wrote it, or a GitOps tool would apply it again. It marks
+//! the ReplicaSet as failed, and [`Revisions`] then has the good set in its place.
 
 use super::error_rate::{Traffic, Verdict};
-use super::history::without_hash;
 use super::rollout::resolve;
 use super::{Revisions, Rollout, Set};
 use crate::clock;
-use crate::controller::{Intent, Plan, PlanError};
+use crate::controller::{Plan, PlanError};
 use crate::limits::ERROR_RATE_WATCH_SECONDS;
 use crate::pod;
 use crate::workload::count;
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::internal::rollout::{FAILED, GOOD};
 use pontoon_api::rollout::{Policy, ROLLED_BACK, STANDING, TRIAL};
 use pontoon_objects::internal::members::annotate;
-use pontoon_objects::internal::memory::rollback::Rollback;
 use pontoon_state::Object;
 use std::sync::Arc;
 
-pub(super) const GOOD: &str = "good";
 const PROMOTED: &str = "promoted";
 const SUPERSEDED: &str = "superseded";
-const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 
 /// The reasons of the condition while all pods of a canary are available.
 const HOLDING: [&str; 2] = ["CanaryWatched", "CanaryAwaitsPromotion"];
@@ -60,6 +60,13 @@ impl Rollout<'_> {
         revisions: &Revisions<'_>,
         traffic: &Traffic,
     ) -> Result<Option<Stage>, PlanError> {
+        if let Some(retried) = revisions.new.filter(|it| it.has_failed()) {
+            plan.edit(&retried.object, |set| {
+                annotate(set, STANDING, None);
+                annotate(set, ROLLED_BACK, None);
+            })?;
+            return Ok(None);
+        }
         let policy = self.trial_policy();
         let good = self
             .good(revisions)
@@ -75,7 +82,7 @@ impl Rollout<'_> {
         };
         let is_superseded = |new: &&Set| new.annotation(STANDING) == Some(SUPERSEDED);
         if let Some(new) = revisions.new.filter(is_superseded) {
-            self.reinstate(plan, new)?;
+            self.mark(plan, Some(new), None)?;
             return Ok(None);
         }
         let revision = self
@@ -105,18 +112,19 @@ impl Rollout<'_> {
         let is_healthy =
             self.ready_for(plan, &pods, policy.healthy_seconds) >= size && suspicion.is_none();
         if let Some(new) = revisions.new.filter(|_| !self.is_paused()) {
+            // An old set that returns is judged once it has its new revision.
             if policy.rolls_back
-                && let Some(why) = self
-                    .fault(plan, &policy, new, revision, &pods)
-                    .or(verdict.failure())
+                && new.revision() == revision
+                && let Some(why) = self.fault(plan, &policy, new, &pods).or(verdict.failure())
             {
                 let back = good.revision();
-                self.roll_back(
-                    plan,
-                    &policy,
-                    good,
-                    format!("revision {revision} was rolled back to revision {back}: {why}"),
-                )?;
+                let message =
+                    format!("revision {revision} was rolled back to revision {back}: {why}");
+                plan.edit(&new.object, |set| {
+                    annotate(set, STANDING, Some(FAILED));
+                    annotate(set, ROLLED_BACK, Some(&message));
+                })?;
+                plan.warn(self.owner.object, "RolledBack", message);
                 return Ok(None);
             }
             if canary.is_none() && is_healthy && self.is_complete(revisions) {
@@ -199,7 +207,7 @@ impl Rollout<'_> {
     }
 
     /// The annotations as they take effect.
-    fn trial_policy(&self) -> Policy {
+    pub(super) fn trial_policy(&self) -> Policy {
         let mut policy = Policy::read(&self.deployment.metadata, &mut Vec::new());
         if !policy.rolls_back {
             policy.max_error_percent = None;
@@ -215,7 +223,7 @@ impl Rollout<'_> {
             .old
             .iter()
             .copied()
-            .filter(|set| set.desired() > 0 && set.available() > 0);
+            .filter(|set| set.desired() > 0 && set.available() > 0 && !set.has_failed());
         revisions
             .all()
             .find(|set| set.is_good())
@@ -223,17 +231,6 @@ impl Rollout<'_> {
             .or(revisions
                 .new
                 .filter(|_| self.replicas() > 0 && self.is_complete(revisions)))
-    }
-
-    /// Makes an earlier good set the good one again. That outdates the note of a rollback.
-    fn reinstate(&self, plan: &mut Plan, set: &Set) -> Result<(), PlanError> {
-        let mut deployment = self.owner.object.value()?;
-        if deployment["metadata"]["annotations"][ROLLED_BACK].is_string() {
-            annotate(&mut deployment, ROLLED_BACK, None);
-            plan.writes
-                .push(Intent::update_status(self.owner.object, deployment));
-        }
-        self.mark(plan, Some(set), None)
     }
 
     /// Gives these two sets their marks, and takes them from all others.
@@ -252,7 +249,8 @@ impl Rollout<'_> {
             let mark = is(good)
                 .then_some(GOOD)
                 .or(is(promoted).then_some(PROMOTED))
-                .or(is_superseded.then_some(SUPERSEDED));
+                .or(is_superseded.then_some(SUPERSEDED))
+                .or(set.has_failed().then_some(FAILED));
             if set.annotation(STANDING) != mark {
                 plan.edit(&set.object, |set| annotate(set, STANDING, mark))?;
             }
@@ -285,14 +283,7 @@ impl Rollout<'_> {
     }
 
     /// Why the revision has failed, if it has.
-    fn fault(
-        &self,
-        plan: &mut Plan,
-        policy: &Policy,
-        new: &Set,
-        revision: i64,
-        pods: &Pods,
-    ) -> Option<String> {
+    fn fault(&self, plan: &mut Plan, policy: &Policy, new: &Set, pods: &Pods) -> Option<String> {
         let held_since = self
             .condition(TRIAL)
             .filter(|trial| HOLDING.contains(&trial.reason.as_deref().unwrap_or_default()))
@@ -328,33 +319,7 @@ impl Rollout<'_> {
                 return Some(format!("pod {name} was not ready within {seconds}s"));
             }
         }
-        // An old set that returns has no deadline until it has its new revision.
-        (new.revision() == revision && self.has_timed_out(new))
+        self.has_timed_out(new)
             .then(|| "it made no progress within progressDeadlineSeconds".to_owned())
-    }
-
-    fn roll_back(
-        &self,
-        plan: &mut Plan,
-        policy: &Policy,
-        good: &Set,
-        message: String,
-    ) -> Result<(), PlanError> {
-        let rollback = Rollback {
-            failed: self.owner.object.value()?["spec"]["template"].take(),
-            restored: good.template().map(without_hash).unwrap_or_default(),
-            max_restarts: policy.max_restarts,
-            ready_seconds: policy.ready_seconds,
-            max_error_percent: policy.max_error_percent,
-        };
-        let template = serde_json::to_value(&rollback.restored)?;
-        plan.edit(self.owner.object, |deployment| {
-            deployment["spec"]["template"] = template;
-            annotate(deployment, CHANGE_CAUSE, good.annotation(CHANGE_CAUSE));
-            annotate(deployment, ROLLED_BACK, Some(&message));
-        })?;
-        plan.write_record(rollback.remember(self.view, self.owner.object));
-        plan.warn(self.owner.object, "RolledBack", message);
-        Ok(())
     }
 }

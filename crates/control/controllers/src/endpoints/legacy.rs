@@ -1,13 +1,17 @@
 //! Endpoints, for clients that do not read slices.
+//!
+//! Those of a Service's name go with it, whoever wrote them. Those that never had a Service stay. A
+//! label tells which had one if this controller wrote them, and else a record does.
 
 use super::members::{Member, MemberPort, members};
 use super::{selector, set_text, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::{Endpoints, Node, Service};
 use pontoon_api::Resource as _;
-use pontoon_objects::internal::has_label;
-use pontoon_objects::internal::members::put;
-use pontoon_state::{Change, Key, View};
+use pontoon_objects::internal::members::{annotate, put};
+use pontoon_objects::internal::{has_label, memory};
+use pontoon_objects::notes;
+use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -43,9 +47,10 @@ impl Controller for EndpointsController {
             .list(super::SERVICES, None)
             .map(|object| object.key.clone());
         // Endpoints whose service went while nobody looked.
-        let left = view
-            .labelled(Endpoints::RESOURCE, None, MANAGED_BY, MANAGER)
-            .map(|object| Key::new(super::SERVICES, &object.key.namespace, &object.key.name));
+        let all = view.list(Endpoints::RESOURCE, None);
+        let left = all
+            .filter(|it| had_service(view, it))
+            .map(|it| Key::new(super::SERVICES, &it.key.namespace, &it.key.name));
         let mut keys: Vec<Key> = services.chain(left).collect();
         keys.sort();
         keys.dedup();
@@ -67,26 +72,30 @@ impl Controller for EndpointsController {
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
         let existing = view.get(&Key::of::<Endpoints>(&key.namespace, &key.name));
-        let ours = existing.filter(|object| has_label(&object.meta, MANAGED_BY, MANAGER));
         let Some(object) = view.get(key) else {
-            plan.writes.extend(ours.map(Intent::delete));
-            return Ok(plan);
+            let left = existing.filter(|it| !it.meta.deleting && had_service(view, it));
+            return Ok(Plan::of(left.map(Intent::delete)));
         };
         let service: Service = object.content()?;
-        let Some(selector) = selector(&service).filter(|_| !object.meta.deleting) else {
+        let Some(selector) = selector(&service) else {
+            let unknown = existing.filter(|it| !had_service(view, it));
+            plan.write_record(
+                unknown.and_then(|it| memory::remember(view, notes::SERVICE, it, Some(""))),
+            );
             return Ok(plan);
         };
         let members = members(view, &service, &selector)?;
         let wanted = body(&service, key, &members);
         match existing {
+            None if object.meta.deleting => {}
             None => plan.writes.push(Intent::Create(wanted)),
             Some(object) => {
                 let before = object.value()?;
                 let mut after = before.clone();
                 after["metadata"]["labels"] = wanted["metadata"]["labels"].clone();
                 put(&mut after, "subsets", wanted["subsets"].clone());
-                let annotations = wanted["metadata"]["annotations"].clone();
-                put(&mut after["metadata"], "annotations", annotations);
+                let truncated = wanted["metadata"]["annotations"][OVER_CAPACITY].as_str();
+                annotate(&mut after, OVER_CAPACITY, truncated);
                 if after != before {
                     plan.writes.push(Intent::update(object, after));
                 }
@@ -94,6 +103,11 @@ impl Controller for EndpointsController {
         }
         Ok(plan)
     }
+}
+
+fn had_service(view: &View, endpoints: &Object) -> bool {
+    has_label(&endpoints.meta, MANAGED_BY, MANAGER)
+        || memory::record(view, notes::SERVICE, endpoints).is_some()
 }
 
 fn body(service: &Service, key: &Key, members: &[Member]) -> Value {

@@ -103,7 +103,7 @@ fn wanted(view: &View, object: &Arc<Object>) -> Result<Vec<Value>, PlanError> {
     let service = view.get(&Key::new(SERVICES, &object.key.namespace, &object.key.name));
     let is_skipped =
         has_label(&object.meta, SKIP, "true") || annotation(&endpoints.metadata, LEADER).is_some();
-    let Some(service) = service.filter(|service| !service.meta.deleting && !is_skipped) else {
+    let Some(service) = service.filter(|_| !is_skipped) else {
         return Ok(Vec::new());
     };
     let service: Service = service.decode()?;
@@ -164,6 +164,9 @@ fn slice(
         let mut value = json!({"addresses": [address.ip], "conditions": {"ready": ready}});
         set_text(&mut value, "hostname", address.hostname.as_deref());
         set_text(&mut value, "nodeName", address.node_name.as_deref());
+        if let Some(target) = &address.target_ref {
+            value["targetRef"] = json!(target);
+        }
         value
     };
     Ok(json!({

@@ -68,7 +68,7 @@ impl Controller for EndpointSliceController {
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         // Slices of a service that is gone are collected by their owner reference.
-        let Some(object) = view.get(key).filter(|object| !object.meta.deleting) else {
+        let Some(object) = view.get(key) else {
             return Ok(Plan::default());
         };
         let service: Service = object.content()?;
@@ -100,6 +100,10 @@ impl Controller for EndpointSliceController {
         let owner = OwnerOf::core("Service", object);
         let assigned = hints::is_automatic(&service).then(|| zones::assign(view, &mut members));
         arrange(&mut plan, &owner, &service, members, existing)?;
+        // A Service that a finalizer holds still has traffic. New slices would hold its deletion up.
+        if object.meta.deleting {
+            plan.writes.retain(|it| !matches!(it, Intent::Create(_)));
+        }
         if let Some(Err(why)) = assigned
             && !plan.writes.is_empty()
         {

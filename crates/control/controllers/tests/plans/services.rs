@@ -118,9 +118,40 @@ fn an_exited_or_stopped_pod_is_no_endpoint() {
     }
 }
 
+#[test]
+fn a_service_that_a_finalizer_holds_keeps_its_slices_current() {
+    let held = |selector| {
+        service("one", selector).set("/metadata/deletionTimestamp", json!("2026-01-01T00:00:00Z"))
+    };
+    let (key, selector) = ("services/default/web", json!({"app": "web"}));
+    let plan =
+        World::of([service("one", selector.clone()), pod()]).plan(&EndpointSliceController, key);
+    let slice = written(&plan, 0)
+        .clone()
+        .set("/metadata/name", json!("web-1"));
+    let moved = || pod().set("/status/podIP", json!("10.1.0.6"));
+    let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}});
+    let world = World::of([held(selector.clone()), moved(), slice, node]);
+    assert_eq!(
+        world.writes(&EndpointSliceController, key),
+        ["update endpointslices.discovery.k8s.io/web-1"]
+    );
+    assert!(
+        World::of([held(selector), moved()])
+            .writes(&EndpointSliceController, key)
+            .is_empty()
+    );
+    let manual = World::of([held(json!(null)), endpoints("192.0.2.7")]);
+    assert!(
+        !manual
+            .writes(&MirrorController, "endpoints/default/web")
+            .is_empty()
+    );
+}
+
 fn endpoints(address: &str) -> Value {
     let mut endpoints = object("v1", "Endpoints", "web", json!({}));
-    endpoints["subsets"] = json!([{"addresses": [{"ip": address}], "notReadyAddresses": [{"ip": "fd00::1"}], "ports": [{"port": 5432}]}]);
+    endpoints["subsets"] = json!([{"addresses": [{"ip": address, "targetRef": {"name": "db-0"}}], "notReadyAddresses": [{"ip": "fd00::1"}], "ports": [{"port": 5432}]}]);
     endpoints
 }
 
@@ -132,6 +163,7 @@ fn endpoints_that_somebody_writes_for_a_service_without_a_selector_are_mirrored(
     let slices = [written(&plan, 0).clone(), written(&plan, 1).clone()];
     assert_eq!(slices[0]["endpoints"][0]["addresses"], json!(["192.0.2.7"]));
     assert_eq!(slices[0]["endpoints"][0]["conditions"]["ready"], true);
+    assert_eq!(slices[0]["endpoints"][0]["targetRef"]["name"], "db-0");
     assert_eq!(slices[1]["addressType"], "IPv6");
     assert_eq!(slices[1]["endpoints"][0]["conditions"]["ready"], false);
     let with = |service: Value, address: &str| {

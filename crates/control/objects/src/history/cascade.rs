@@ -2,6 +2,7 @@
 
 use super::attribution::FLEETING;
 use super::revive;
+use crate::endpoints;
 use crate::json::items;
 use k8s_openapi::api::apps::v1::{ControllerRevision, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, Endpoints, Namespace, Pod, Service};
@@ -48,11 +49,11 @@ fn is_worth_keeping(view: &View, object: Stored<'_>) -> bool {
         && !FLEETING.contains(&&*key.resource)
         && !is_derived(key, object.meta())
         && (&*key.resource, &*key.name) != (ConfigMap::RESOURCE, "kube-root-ca.crt")
-        && (!key.is::<Endpoints>() || !follows_service())
+        && (!key.is::<Endpoints>() || !follows_service() || endpoints::hold_state(&object.object()))
 }
 
-/// The content of a namespace, the objects of a definition, and all that these or the object own.
-/// With `orphans`, what the object itself owns stays.
+/// The content of a namespace, the objects of a definition, the Endpoints of a Service, and all that
+/// these or the object own. With `orphans`, what the object itself owns stays.
 pub(super) fn of_deletion(view: &View, deleted: &Object, orphans: bool) -> Vec<Arc<Object>> {
     let name = &*deleted.key.name;
     let (resources, namespace) = match &*deleted.key.resource {
@@ -63,6 +64,8 @@ pub(super) fn of_deletion(view: &View, deleted: &Object, orphans: bool) -> Vec<A
     let content = resources
         .iter()
         .flat_map(|it| view.of_resource(it).list(namespace));
+    let of_service = view.stored(&Key::of::<Endpoints>(&deleted.key.namespace, name));
+    let content = content.chain(of_service.filter(|_| deleted.key.is::<Service>()));
     let content = content.filter(|it| is_worth_keeping(view, *it));
     let mut found: Vec<Arc<Object>> = content.map(Stored::object).collect();
     let mut unasked: Vec<&str> = Vec::new();

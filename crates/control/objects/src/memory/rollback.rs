@@ -1,5 +1,5 @@
-//! The last automatic rollback of a Deployment. The manifests folder tells it from drift by this
-//! record, because a team can write the annotation.
+//! The last rollback that a released server wrote into a Deployment's spec. The manifests folder tells
+//! it from drift by this record, because a team can write the annotation.
 
 use super::{Memory, record, remember};
 use crate::limits::ROLLBACK_BYTES;

@@ -63,6 +63,34 @@ fn it_sleeps_when_all_nodes_confirm_and_a_request_brings_all_pods_back() {
 }
 
 #[test]
+fn deployment_tools_see_a_finished_rollout_until_it_wakes() {
+    let counts = |cluster: &Cluster| {
+        let status = cluster.pick(DEPLOYMENTS, 0).unwrap().value().unwrap()["status"].take();
+        ["updatedReplicas", "readyReplicas", "availableReplicas"].map(|it| status[it].as_i64())
+    };
+    let mut cluster = Cluster::asleep(&[]);
+    assert_eq!(counts(&cluster), [Some(4); 3]);
+    assert!(cluster.says("deployments.apps/default/o1", "NewReplicaSetAvailable"));
+    cluster.node_reports(|it| it.used(it.since + 3600, 60));
+    assert_eq!(counts(&cluster), [Some(4), None, None]);
+}
+
+#[test]
+fn a_revision_that_was_rolled_back_is_not_the_one_that_wakes() {
+    let mut cluster = Cluster::asleep(&[("auto-rollback", "true")]);
+    cluster.set_image("j");
+    cluster.report("j", false, 1);
+    cluster.report("i", true, 0);
+    cluster.pass(60);
+    for node in ["o0", "o1"] {
+        cluster.node_reports(|it| it.confirmed(node, it.since));
+    }
+    assert_eq!(cluster.images(), "");
+    cluster.node_reports(|it| it.used(it.since + 3600, 60));
+    assert_eq!(cluster.images(), "iiii");
+}
+
+#[test]
 fn one_busy_node_voids_the_confirmations_of_the_others() {
     let mut cluster = Cluster::asking(&[]);
     cluster.node_reports(|it| it.confirmed("o0", it.since));

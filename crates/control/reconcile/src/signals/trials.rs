@@ -3,7 +3,6 @@
 
 use super::*;
 use pontoon_api::rollout::{PROMOTE, ROLLED_BACK};
-use pontoon_objects::internal::memory::rollback::Rollback;
 use std::time::Duration;
 
 impl Cluster {
@@ -114,12 +113,49 @@ fn a_healthy_canary_is_promoted_and_becomes_the_revision_to_return_to() {
             .rolled_back()
             .starts_with("revision 3 was rolled back to revision 2")
     );
-    let record = |it: &Cluster| Rollback::recall(&it.view, &it.pick(DEPLOYMENTS, 0).unwrap());
-    let failed = record(&cluster).unwrap().failed;
-    assert_eq!(failed["spec"]["containers"][0]["image"], "k");
+    cluster.set_image("j");
+    assert_eq!([cluster.images(), cluster.rolled_back()], ["jjjj", ""]);
     cluster.set_image("k");
     assert_eq!([cluster.images(), cluster.rolled_back()], ["jjjjk", ""]);
-    assert!(record(&cluster).is_none());
+}
+
+#[test]
+fn a_rollback_leaves_the_spec_alone_and_holds_when_the_manifest_is_applied_again() {
+    let mut cluster = Cluster::serving(&CAREFUL[1..], json!({}));
+    cluster.set_image("j");
+    let web = |it: &Cluster| it.pick(DEPLOYMENTS, 0).unwrap().value().unwrap();
+    let mut manifest = web(&cluster);
+    cluster.report("j", true, 0);
+    cluster.report("j", false, 1);
+    cluster.report("i", true, 0);
+    assert_eq!(web(&cluster)["spec"], manifest["spec"]);
+    let pods =
+        |it: &Cluster| Vec::from_iter(it.view.list("pods", None).map(|it| it.meta.uid.clone()));
+    let good = pods(&cluster);
+    manifest["spec"]["replicas"] = 5.into();
+    // As `kubectl replace` does, which drops the cluster's annotations.
+    cluster.edit(DEPLOYMENTS, Part::Main, |web| {
+        web["metadata"]["annotations"] = json!({"rollout.pontoon/auto-rollback": "true"});
+        web["spec"] = manifest["spec"].clone();
+    });
+    cluster.report("i", true, 0);
+    cluster.pass(3_600);
+    assert_eq!(cluster.images(), "iiiii");
+    assert!(good.iter().all(|it| pods(&cluster).contains(it)));
+    assert!(
+        cluster
+            .rolled_back()
+            .starts_with("revision 2 was rolled back to revision 1")
+    );
+    let is_failure =
+        |it: &Cluster| it.says("deployments.apps/default/o1", "ProgressDeadlineExceeded");
+    assert!(is_failure(&cluster) && web(&cluster)["status"]["updatedReplicas"].is_null());
+    cluster.set_image("k");
+    assert!(
+        cluster.images().ends_with('k')
+            && cluster.rolled_back().is_empty()
+            && !is_failure(&cluster)
+    );
 }
 
 #[test]
@@ -273,8 +309,6 @@ fn no_rollback_leads_to_the_revision_that_a_person_has_left() {
     cluster.set_image("i");
     cluster.report("i", true, 1);
     assert_eq!([cluster.images(), cluster.rolled_back()], ["iiii", ""]);
-    let web = cluster.pick(DEPLOYMENTS, 0).unwrap();
-    assert!(Rollback::recall(&cluster.view, &web).is_none());
     cluster.set_image("k");
     cluster.report("k", false, 1);
     assert_eq!(cluster.images(), "iiii");

@@ -8,6 +8,9 @@ use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{Node, Pod, Secret};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_api::internal::conditions::Conditions as _;
+use pontoon_api::internal::rollout::FAILED;
+use pontoon_api::rollout::STANDING;
+use pontoon_api::volume::annotation;
 use pontoon_objects::internal::prefetch::{Prefetch, State, Subject};
 use pontoon_objects::internal::{find_readable, readable};
 use pontoon_objects::summaries::PodSummary;
@@ -69,8 +72,10 @@ pub(super) fn relevance(view: &View, uid: &str, record: &Prefetch) -> Relevance 
             let deployment = view.of::<Deployment>().find(namespace, deployment);
             let set = view.of::<ReplicaSet>().find(namespace, set);
             let set = set.filter(|it| *it.meta().uid == *uid);
+            let set = set.and_then(|it| readable(it.content()));
+            let set = set.filter(|it| annotation(&it.metadata, STANDING) != Some(FAILED));
             if deployment.is_some_and(|it| it.meta().generation == *generation)
-                && set.and_then(|it| readable(it.content())?.spec?.replicas) == Some(0)
+                && set.and_then(|it| it.spec?.replicas) == Some(0)
             {
                 Relevance::Awaited
             } else {

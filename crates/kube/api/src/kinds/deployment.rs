@@ -8,7 +8,7 @@ use crate::kinds::checks::Checks as _;
 use crate::rollout;
 use crate::validation::{self, Errors, Path};
 use k8s_openapi::api::apps::v1::{
-    Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment,
+    Deployment, DeploymentSpec, DeploymentStatus, DeploymentStrategy, RollingUpdateDeployment,
 };
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::Value;
@@ -136,7 +136,14 @@ impl Definition for Deployments {
     }
 
     fn cells(object: &Deployment) -> Vec<Value> {
-        let status = object.status.clone().unwrap_or_default();
+        // The counts of a sleeping Deployment are for tools. People are shown that it has no pods.
+        let is_awake = |status: &DeploymentStatus| {
+            let mut conditions = status.conditions.iter().flatten();
+            !conditions.any(|it| {
+                it.type_ == crate::sleep::CONDITION && it.reason.as_deref() == Some("Asleep")
+            })
+        };
+        let status = object.status.clone().filter(is_awake).unwrap_or_default();
         let spec = object.spec.as_ref();
         let desired = spec.and_then(|spec| spec.replicas).unwrap_or(0);
         let (names, images) = workload::containers(spec.map(|spec| &spec.template));

@@ -1,6 +1,7 @@
 //! How the rollout of each revision ended: for `rollout history`, `rollout undo` and the console.
 
 use k8s_openapi::api::apps::v1::Deployment;
+use pontoon_api::internal::rollout::{FAILED, GOOD};
 use pontoon_api::rollout::{Policy, ROLLED_BACK, STANDING};
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Found;
@@ -54,6 +55,18 @@ pub(super) fn automatic_rollback(workload: &Value) -> Option<&str> {
     workload["metadata"]["annotations"][ROLLED_BACK].as_str()
 }
 
+pub(super) fn is_good(set: &Value) -> bool {
+    mark(set) == GOOD
+}
+
+pub(super) fn has_failed(set: &Value) -> bool {
+    mark(set) == FAILED
+}
+
+fn mark(set: &Value) -> &Value {
+    &set["metadata"]["annotations"][STANDING]
+}
+
 pub(crate) fn created(set: &Value) -> Option<jiff::Timestamp> {
     fields::time(set, "/metadata/creationTimestamp")
 }
@@ -70,18 +83,21 @@ fn standings(workload: &Value, sets: &[(i64, &Value)]) -> Vec<Standing> {
             .collect();
         origins.extend(numbers.iter().map(|it| (*it, (created(set), numbers[0]))));
     }
-    // An automatic rollback may also lead to a newer template.
+    // A released server marked no set as failed, and gave the good one the next number.
     let failed = automatic_rollback(workload)
-        .and(sets.last())
+        .and(sets.last().filter(|it| !has_failed(it.1)))
         .map(|it| it.0.saturating_sub(1));
     let current = workload["status"]["currentRevision"].as_str();
     let (mut standings, mut earlier_one_holds) = (Vec::new(), false);
     for &(number, set) in sets {
-        let is_good = set["metadata"]["annotations"][STANDING] == "good";
+        let is_good = is_good(set);
         let next = origins.get(&number.saturating_add(1));
         standings.push(if is_good {
             Standing::Good
-        } else if failed == Some(number) || (next.is_some() && next < origins.get(&number)) {
+        } else if has_failed(set)
+            || failed == Some(number)
+            || (next.is_some() && next < origins.get(&number))
+        {
             Standing::RolledBack
         } else if earlier_one_holds {
             Standing::Unfinished

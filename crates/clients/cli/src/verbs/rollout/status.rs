@@ -69,8 +69,11 @@ impl StatusArgs {
         let watched = Subject::from(found);
         let (console, waits) = (RefCell::new(console), tokio::sync::Notify::new());
         let mut told = String::new();
-        let done =
-            watching::until_async::<_, CliError>(session, &watched, limit, async |workload| {
+        let done = watching::until_async::<_, CliError>(
+            session,
+            &watched,
+            limit,
+            async |workload| {
                 let workload =
                     workload.ok_or_else(|| CliError::usage("object has been deleted"))?;
                 let workload = &Object::from(workload);
@@ -82,6 +85,18 @@ impl StatusArgs {
                 };
                 let text = rollout.status_line(&found.resource.kind, &watched.name);
                 match workload.rolled_back() {
+                    Some(why) if rollout.is_done() && workload.has_failed_template() => {
+                        let command = suggest!(
+                            session.program() => "rollout undo deployment/{} -n {}",
+                            watched.name, watched.namespace
+                        );
+                        Err(CliError::hinted(
+                            why,
+                            format!(
+                                "the good revision runs; apply a fixed version, or `{command}` puts the good one into the spec"
+                            ),
+                        ))
+                    }
                     Some(why) if rollout.is_done() => {
                         let command = suggest!(
                             session.program() => "annotate deployment/{} -n {} {}-",
@@ -106,7 +121,8 @@ impl StatusArgs {
                         Ok((!self.watch).then_some(()))
                     }
                 }
-            });
+            },
+        );
         let mut faults = Faults::default();
         let follow = async {
             waits.notified().await;

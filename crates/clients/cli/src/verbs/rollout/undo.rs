@@ -125,6 +125,24 @@ fn choose<'r>(
             "cannot rollback a paused deployment; resume it first with 'pontoon rollout resume' and try again",
         ));
     }
+    if let Some((present, _)) = revisions
+        .last()
+        .filter(|it| standing::has_failed(&it.1.value))
+    {
+        if wanted == *present {
+            return Err(CliError::hinted(
+                format!(
+                    "revision {wanted} of {} was rolled back, and its template is still in the spec",
+                    subject.shown()
+                ),
+                "`pontoon rollout restart` tries it again",
+            ));
+        }
+        let good = revisions.iter().find(|it| standing::is_good(&it.1.value));
+        if let Some(good) = good.filter(|_| wanted <= 0) {
+            return Ok(good);
+        }
+    }
     if wanted > 0 {
         return revisions
             .iter()

@@ -286,6 +286,21 @@ async fn deleted_shop(stage: &Stage) -> u64 {
 }
 
 #[tokio::test]
+async fn a_service_comes_back_with_the_state_in_its_endpoints() {
+    let stage = Stage::new().await;
+    let metadata = json!({"name": "db", "namespace": "default", "annotations": {"leader": "db-0"}});
+    let lock = json!({"apiVersion": "v1", "kind": "Endpoints", "metadata": metadata});
+    let spec = json!({"clusterIP": "None", "selector": {"app": "db"}});
+    let db = json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec});
+    stage.apply(&[db, lock]).await;
+    let revision = stage.delete("/api/v1/namespaces/default/services/db").await;
+    stage.collect(|key| &*key.name == "db").await;
+    stage.undo(revision).await;
+    let endpoints = stage.object(["endpoints", "default", "db"]);
+    assert_eq!(endpoints["metadata"]["annotations"]["leader"], "db-0");
+}
+
+#[tokio::test]
 async fn a_namespace_comes_back_with_its_objects_once_it_is_gone() {
     let stage = Stage::new().await;
     let revision = deleted_shop(&stage).await;

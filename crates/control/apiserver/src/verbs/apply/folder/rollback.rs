@@ -1,4 +1,5 @@
-//! A manifest whose pod template failed and was rolled back would only fail again.
+//! A released server rolled back by changing the spec. The manifest of such a Deployment would only
+//! fail again.
 
 use super::last_applied;
 use crate::verbs::apply::input::Item;
