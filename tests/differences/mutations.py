@@ -54,7 +54,7 @@ class Schemas:
 
     def of_kind(self, group: str, version: str, kind: str) -> dict[str, Any]:
         wanted = [{"group": group, "version": version, "kind": kind}]
-        return next(it for it in self.named.values() if it.get("x-kubernetes-group-version-kind") == wanted)
+        return dict(next(it for it in self.named.values() if it.get("x-kubernetes-group-version-kind") == wanted))
 
     def resolved(self, schema: dict[str, Any]) -> tuple[str, dict[str, Any]]:
         reference = schema.get("allOf", [schema])[0].get("$ref")

@@ -1,22 +1,17 @@
-"""Sends the same requests to a kube-apiserver and to Pontoon, and prints where the answers differ.
+"""Which requests a kube-apiserver and Pontoon refuse, and for which fields.
 
 Each request changes one field of an object of seeds.yaml, as a dry run: in a creation, in an update,
-or in an update of the status. Two answers agree when they have the same code and the same fields in
-error. The servers take fixed ports, so `make differences` runs this in a network namespace.
+or in an update of the status. Two answers agree when they have the same code and the same fields in error.
 """
 
-import argparse
 import collections
 import json
-import sys
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import yaml
-
 import servers
+import yaml
 from mutations import Mutation, Schemas
 
 NAMESPACE = "seeds"
@@ -38,21 +33,29 @@ def outcome(code: int, answer: Any) -> tuple[int, tuple[str, ...]]:
     return code, tuple(sorted(fields))
 
 
+def seeds(kinds: list[str]) -> list[dict[str, Any]]:
+    """Those of these kinds, or all."""
+    known = yaml.safe_load(Path(__file__).with_name("seeds.yaml").read_text())
+    if unknown := set(kinds) - {seed["kind"] for seed in known}:
+        raise SystemExit(f"there is no seed of {', '.join(sorted(unknown))}")
+    return [seed for seed in known if not kinds or seed["kind"] in kinds]
+
+
 def require(both: list[servers.Server], method: str, path: str, body: Any) -> None:
-    for name, server in zip(("Kubernetes", "Pontoon"), both, strict=True):
-        code, answer = server.ask(method, path, body)
-        if code >= 300 and answer.get("reason") != "AlreadyExists":
-            sys.exit(f"{name} refuses a seed: {method} {path}: {answer['message']}")
+    for server in both:
+        server.require(method, path, body)
+
+
+def prepare(both: list[servers.Server]) -> None:
+    require(both, "POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
+    require(both, "POST", f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts", {"metadata": {"name": "default"}})
 
 
 def requests(both: list[servers.Server], seed: dict[str, Any]) -> Iterator[Request]:
     """Creations come before the seed is stored, and updates after."""
     group, _, version = seed["apiVersion"].rpartition("/")
-    base = f"/apis/{group}/{version}" if group else "/api/v1"
-    resources = both[0].ask("GET", base)[1]["resources"]
-    resource = next(it for it in resources if it["kind"] == seed["kind"] and "/" not in it["name"])
-    collection = base + (f"/namespaces/{NAMESPACE}" if resource["namespaced"] else "") + "/" + resource["name"]
-    schemas = Schemas(both[0].ask("GET", f"/openapi/v3{base}")[1])
+    collection = both[0].collection(seed["apiVersion"], seed["kind"], NAMESPACE)
+    schemas = Schemas(both[0].require("GET", f"/openapi/v3{servers.root(seed['apiVersion'])}"))
     # `vary` names the parts of a seed that no other seed of its kind has.
     parts = [tuple(part.split(".")) for part in seed.pop("vary", [])]
     changes = list(schemas.mutations(schemas.of_kind(group, version, seed["kind"]), seed))
@@ -74,15 +77,14 @@ def requests(both: list[servers.Server], seed: dict[str, Any]) -> Iterator[Reque
                 yield Request("status", it, "PATCH", f"{path}/status?dryRun=All", [whole.operation()])
 
 
-def compare(both: list[servers.Server], seeds: list[dict[str, Any]], report: Path) -> tuple[int, int]:
-    """Counts the requests, and those with different answers."""
-    require(both, "POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
-    require(both, "POST", f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts", {"metadata": {"name": "default"}})
+def compare(both: list[servers.Server], kinds: list[str], report: Path) -> bool:
+    """Whether enough answers agree."""
+    prepare(both)
     asked: collections.Counter[str] = collections.Counter()
     differing: collections.Counter[str] = collections.Counter()
     unanswered = 0
     with report.open("w") as lines:
-        for seed in seeds:
+        for seed in seeds(kinds):
             kind = seed["kind"]
             for request in requests(both, seed):
                 answers = [server.ask(request.method, request.path, request.body) for server in both]
@@ -99,30 +101,6 @@ def compare(both: list[servers.Server], seeds: list[dict[str, Any]], report: Pat
     for kind, count in differing.most_common():
         print(f"{kind:36} {count:5} of {asked[kind]:5} differ")
     print(f"Not counted: {unanswered} requests on which Kubernetes closed the connection.")
-    return asked.total(), differing.total()
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("pontoon", type=Path)
-    parser.add_argument("kube_apiserver", type=Path)
-    parser.add_argument("report", type=Path, help="gets one line of JSON for each difference")
-    parser.add_argument("kinds", nargs="*", help="only these kinds")
-    given = parser.parse_args()
-    seeds = yaml.safe_load(Path(__file__).with_name("seeds.yaml").read_text())
-    if unknown := set(given.kinds) - {seed["kind"] for seed in seeds}:
-        parser.error(f"there is no seed of {', '.join(sorted(unknown))}")
-    seeds = [seed for seed in seeds if not given.kinds or seed["kind"] in given.kinds]
-    with (
-        tempfile.TemporaryDirectory() as home,
-        servers.kubernetes(given.kube_apiserver, Path(home)) as theirs,
-        servers.pontoon(given.pontoon, Path(home)) as ours,
-    ):
-        asked, differing = compare([theirs, ours], seeds, given.report)
-    agreement = 1 - differing / asked
-    print(f"{asked - differing} of {asked} answers agree ({agreement:.2%}). The others are in {given.report}")
-    sys.exit(agreement < LEAST_AGREEMENT)
-
-
-if __name__ == "__main__":
-    main()
+    agreeing = asked.total() - differing.total()
+    print(f"{agreeing} of {asked.total()} answers agree ({agreeing / asked.total():.2%}). The others are in {report}")
+    return agreeing / asked.total() >= LEAST_AGREEMENT

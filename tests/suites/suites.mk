@@ -67,7 +67,7 @@ test-s3: needs-build needs-cluster needs-engines $(RCLONE)
 .PHONY: differences
 differences: needs-node needs-etcd build venv $(KUBE)
 	unshare --net sh -c 'ip link set lo up && exec "$$@"' - \
-	  $(VENV)/bin/python -B tests/differences/compare.py $(DEBUG_PROGRAM) $(KUBE) $(TARGET)/differences.jsonl $(KINDS)
+	  $(VENV)/bin/python -B tests/differences/compare.py $(DEBUG_PROGRAM) $(KUBE) $(TARGET)/differences $(KINDS)
 
 COMPARED = --program $(DEBUG_PROGRAM) --compose $(DOCKER_COMPOSE) --out $(TARGET)/$@ $(ARGS)
 
