@@ -40,7 +40,7 @@ class Packages:
 
 @dataclass(frozen=True)
 class Image:
-    """`recipes` are directories in images/. `config` has the fields of an OCI image configuration."""
+    """`recipes` are directories in images/, or absolute paths. `config` has the fields of an OCI image configuration."""
 
     tags: tuple[str, ...]
     packages: Packages

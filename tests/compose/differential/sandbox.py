@@ -65,7 +65,8 @@ class Namespaces:
 class Machine:
     """A context manager. `home` survives reboots, and `logs` also the end."""
 
-    def __init__(self, logs: Path) -> None:
+    def __init__(self, logs: Path, hostname: str = NODE) -> None:
+        self.hostname = hostname
         self.logs = logs.resolve()
         self.logs.mkdir(parents=True, exist_ok=True)
         # Short, because the path of a socket has at most 108 bytes.
@@ -83,14 +84,14 @@ class Machine:
 
     def __enter__(self) -> Self:
         try:
-            self._power_on()
+            self.power_on()
         except BaseException:
             self.__exit__()
             raise
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._power_off()
+        self.power_off()
         shutil.rmtree(self.home)
 
     def run(
@@ -134,29 +135,35 @@ class Machine:
         if orderly:
             for engine in reversed(engines):
                 engine.stop()
-        self._power_off()
-        self._power_on()
+        self.power_off()
+        self.power_on()
         for engine in engines:
             engine.start()
 
-    def _enter(self, name: str, cwd: Path | None) -> list[str]:
-        directory = (cwd or self.home).resolve()
-        return ["nsenter", "--target", self._namespaces[name].pid, *NAMESPACES, "env", f"--chdir={directory}"]
+    @property
+    def pid(self) -> str:
+        """Its first process, by which `ip` finds its network namespace."""
+        return self._namespaces[NODE].pid
 
-    def _power_on(self) -> None:
-        for name in (NODE, "neighbour"):
-            self._namespaces[name] = Namespaces(name)
-        near, far = (it.pid for it in self._namespaces.values())
-        link = f"ip link add uplink netns {near} type veth peer name downlink netns {far}"
+    def connect(self) -> None:
+        """Makes its network, at each boot. A machine of a larger network overrides this."""
+        neighbour = self._namespaces["neighbour"] = Namespaces("neighbour")
+        link = f"ip link add uplink netns {self.pid} type veth peer name downlink netns {neighbour.pid}"
         subprocess.run(link.split(), env=self.env, check=True)
         self.run("sh", "-ec", f"ip address add {NEIGHBOUR}/24 dev downlink; ip link set downlink up", outside=True)
         self.run("sh", "-ec", f"""
-            ip address add {ADDRESS}/24 dev uplink; ip link set uplink up; ip route add default via {NEIGHBOUR}
+            ip address add {ADDRESS}/24 dev uplink; ip link set uplink up; ip route add default via {NEIGHBOUR}""")
+
+    def power_on(self) -> None:
+        self._namespaces[NODE] = Namespaces(self.hostname)
+        self.connect()
+        self.run("sh", "-ec", """
             mkdir -p /var/lib/kubelet; mount --bind kubelet /var/lib/kubelet; mount --bind log /var/log
             [ -e /etc/resolv.conf ] || install -D /dev/null "$(readlink -m /etc/resolv.conf)"
             mount --bind resolv.conf /etc/resolv.conf; mount --make-rshared /""")
 
-    def _power_off(self) -> None:
+    def power_off(self) -> None:
+        """The kernel ends all its processes with SIGKILL."""
         while self._namespaces:
             self._namespaces.popitem()[1].end()
         while self._daemons:
@@ -166,6 +173,10 @@ class Machine:
             for root in {it.resolve() for it in (CGROUPS / name, *CGROUPS.glob(f"*/{name}"))}:
                 for directory, _, _ in os.walk(root, topdown=False):
                     os.rmdir(directory)
+
+    def _enter(self, name: str, cwd: Path | None) -> list[str]:
+        directory = (cwd or self.home).resolve()
+        return ["nsenter", "--target", self._namespaces[name].pid, *NAMESPACES, "env", f"--chdir={directory}"]
 
 
 class Engine(ABC):
