@@ -61,6 +61,9 @@ groups() {
       compose-apps)
         groups compose
         need openssl ;;
+      operators)
+        groups node
+        need curl ;;
       test) # the suite `core`
         groups build cluster registry python engines databases
         need minisign

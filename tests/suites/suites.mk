@@ -76,6 +76,11 @@ test-compose: needs-compose $(if $(PONTOON_BIN),,build) venv $(DOCKER_COMPOSE)
 	$(VENV)/bin/python -B -m unittest discover -s tests/compose/differential
 	$(VENV)/bin/python -B tests/compose/differential/main.py $(COMPARED)
 
+.PHONY: test-operators
+test-operators: needs-operators $(if $(PONTOON_BIN),,build) core-clients micromamba
+	PYTHONPATH=tests/compose/differential:tests/compose/applications $(VENV)/bin/python -B tests/operators/stories.py \
+	  --program $(DEBUG_PROGRAM) --kubectl $(VENV)/bin/kubectl --out $(TARGET)/$@ $(ARGS)
+
 .PHONY: test-compose-apps
 test-compose-apps: needs-compose-apps $(if $(PONTOON_BIN),,build) venv $(DOCKER_COMPOSE)
 	PYTHONPATH=tests/compose/differential $(VENV)/bin/python -B tests/compose/applications/run.py $(if $(UPSTREAM),--upstream="$(UPSTREAM)") $(COMPARED)

@@ -36,6 +36,11 @@ $(TARGET)/docker-compose/bin/docker-compose:
 	@command -v micromamba >/dev/null || { echo "Debian 12's Docker Compose is too old: install micromamba, or set DOCKER_COMPOSE" >&2; exit 1; }
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/docker-compose --channel conda-forge docker-compose=5.5
 
+# The suite `operators` packs Argo CD into an image, and keeps the layers in the target directory.
+.PHONY: micromamba
+micromamba:
+	@command -v micromamba >/dev/null || { echo "Debian 12 has no Argo CD: install micromamba" >&2; exit 1; }
+
 # conda-forge has it built. Compiling it takes some minutes.
 $(TARGET)/deny/bin/cargo-deny: | needs-compiler
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/deny --channel conda-forge cargo-deny=0.19 2>/dev/null || \
