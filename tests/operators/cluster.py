@@ -4,9 +4,11 @@ All commands run at the desk. It has no other link, so nothing leaves these name
 """
 
 import json
+import os
+import shutil
 import subprocess
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -123,11 +125,17 @@ class Cluster:
         leader.power_on()
         leader.start_server()
 
-    def save_evidence(self) -> None:
-        """Puts the pods' logs, the objects and the diagnosis beside the logs of servers and agents."""
+    def save_pod_logs(self) -> None:
+        """Puts them beside the logs of servers and agents. A node removes them with their pod."""
         for node in self.nodes:
-            for log in node.home.glob("log/pods/*/*/*.log"):
-                (self.desk.logs / "_".join(log.parts[-3:])).write_bytes(log.read_bytes())
+            # Unlike `glob`, `walk` passes over a directory that goes meanwhile.
+            for directory, _, names in os.walk(node.home / "log/pods"):
+                for log in (Path(directory, name) for name in names):
+                    with suppress(FileNotFoundError):
+                        shutil.copy(log, self.desk.logs / "_".join(log.parts[-3:]))
+
+    def save_evidence(self) -> None:
+        self.save_pod_logs()
         commands = {
             "why.txt": "pontoon why",
             "objects.yaml": "kubectl get all,endpoints,pvc,ingress,events --all-namespaces -o yaml",

@@ -62,6 +62,7 @@ def passes(name: str, options: Options) -> bool:
             for step in steps:
                 doing, began = step.__name__.replace("_", " "), time.monotonic()
                 step(cluster)
+                cluster.save_pod_logs()
                 print(f"ok     {name}: {doing} ({time.monotonic() - began:.0f} s)", flush=True)
     except Failure as failure:
         print(f"FAILED {name}: {doing}: {failure}\nThe logs are in {logs}", flush=True)

@@ -56,6 +56,8 @@ spec:
       - name: controller
         image: example.test/argocd:1
         command: [argocd-application-controller, --redis=redis:6379, --repo-server=repo-server:8081]
+        # gRPC would ask for a TXT record before each call, and this network has no upstream DNS server.
+        env: [{name: GRPC_ENABLE_TXT_SERVICE_CONFIG, value: "false"}]
         readinessProbe: {httpGet: {path: /healthz, port: 8082}, periodSeconds: 3, timeoutSeconds: 10}
 ---
 apiVersion: apps/v1
