@@ -46,7 +46,8 @@ class Database:
         """Patroni, PostgreSQL and the Services agree on one primary and one replica of the same database."""
 
         def roles() -> list[tuple[str, str]]:
-            return sorted((it["Role"], it["State"]) for it in json.loads(self.patronictl("list", "--format=json")))
+            # A member that has not reported yet has no state.
+            return sorted((it["Role"], it.get("State", "")) for it in json.loads(self.patronictl("list", "--format=json")))
 
         eventually("the members", roles, [("Leader", "running"), ("Sync Standby", "running")])
         for service, recovers in (("db", "f"), ("db-replica", "t")):
