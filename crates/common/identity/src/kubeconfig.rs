@@ -19,7 +19,7 @@ pub use profile::{CredentialSource, Impersonation, InteractiveMode, Plugin, Prof
 use crate::{
     credentials::Credentials,
     files::{self, FileError, Readers},
-    pem::PemError,
+    pem::{self, PemError},
     tls::{self, Presented, Roots, TlsError},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -154,6 +154,7 @@ impl Kubeconfig {
                 "    extensions:\n    - name: {EXTENSION}\n      extension:\n        servers:\n{listed}"
             )
         };
+        let ec_key = pem::ec_private_key(credentials.key());
         let text = format!(
             "apiVersion: v1\nkind: Config\ncurrent-context: pontoon\n\
              clusters:\n- name: pontoon\n  cluster:\n    server: {server}\n    certificate-authority-data: {authority}\n{extension}\
@@ -163,7 +164,7 @@ impl Kubeconfig {
             user = quoted(user),
             authority = BASE64_STANDARD.encode(authority_pem),
             certificate = BASE64_STANDARD.encode(credentials.certificate_pem()),
-            key = BASE64_STANDARD.encode(credentials.key_pem()),
+            key = BASE64_STANDARD.encode(ec_key.as_deref().unwrap_or(credentials.key_pem())),
         );
         files::write(path, text.as_bytes(), Readers::Owner)
     }

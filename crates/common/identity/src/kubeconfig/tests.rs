@@ -39,6 +39,11 @@ fn what_was_written_is_read_back() {
             .user,
         "pontoon-admin"
     );
+    assert!(
+        credentials
+            .key_pem()
+            .starts_with("-----BEGIN EC PRIVATE KEY-----")
+    );
     read.client_config(tls::GRPC_PROTOCOLS).unwrap();
 }
 

@@ -209,7 +209,8 @@ impl<'a> Planner<'a> {
             let is_left_out = chain.any(|it| self.is_left_out(it, owner(it)));
             let name = match &*object.key.resource {
                 Namespace::RESOURCE => self.to,
-                _ if object.key.namespace.is_empty() || is_ephemeral(object) => continue,
+                _ if object.key.namespace.is_empty() => continue,
+                PersistentVolumeClaim::RESOURCE if is_ephemeral(object) => continue,
                 // Data is never left out for the sake of its owner.
                 PersistentVolumeClaim::RESOURCE => &*object.key.name,
                 _ if is_left_out => continue,

@@ -245,3 +245,28 @@ async fn a_deployment_that_was_rolled_back_comes_back_with_the_template_that_ran
         "good"
     );
 }
+
+#[tokio::test]
+async fn a_pod_comes_back_with_what_it_owns_except_other_pods() {
+    let stage = backed_up().await;
+    let pod = |name| {
+        object("v1", "Pod", name)
+            .with(json!({"spec": {"containers": [{"name": "c", "image": "i"}]}}))
+    };
+    let owners = json!([{"apiVersion": "v1", "kind": "Pod", "name": "driver", "uid": "driver", "controller": true}]);
+    stage.put(pod("shop/driver"));
+    for owned in [
+        pod("shop/executor"),
+        object("v1", "ConfigMap", "shop/settings"),
+    ] {
+        stage.put(owned.set("/metadata/ownerReferences", owners.clone()));
+    }
+    stage.back_up().await;
+    stage.restore("", "copy", false).await.unwrap();
+    let driver = stage.get("pods", "copy", "driver");
+    assert_eq!(
+        driver["metadata"]["uid"],
+        owner(&stage.get(MAPS, "copy", "settings"))
+    );
+    assert!(stage.get("pods", "copy", "executor").is_null());
+}

@@ -123,14 +123,14 @@ fn a_service_that_a_finalizer_holds_keeps_its_slices_current() {
     let held = |selector| {
         service("one", selector).set("/metadata/deletionTimestamp", json!("2026-01-01T00:00:00Z"))
     };
+    let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}});
     let (key, selector) = ("services/default/web", json!({"app": "web"}));
-    let plan =
-        World::of([service("one", selector.clone()), pod()]).plan(&EndpointSliceController, key);
+    let plan = World::of([service("one", selector.clone()), pod(), node.clone()])
+        .plan(&EndpointSliceController, key);
     let slice = written(&plan, 0)
         .clone()
         .set("/metadata/name", json!("web-1"));
     let moved = || pod().set("/status/podIP", json!("10.1.0.6"));
-    let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}});
     let world = World::of([held(selector.clone()), moved(), slice, node]);
     assert_eq!(
         world.writes(&EndpointSliceController, key),
