@@ -109,6 +109,8 @@ struct Line {
     /// How long connecting may take.
     timeout: Duration,
     opening: Opening,
+    /// When a call last took it.
+    used: Instant,
 }
 
 type Opening = Shared<BoxFuture<'static, Result<Channel, Unreachable>>>;
@@ -251,14 +253,24 @@ impl Peers {
             let addresses = self.addresses.lock();
             let address = addresses.get(&peer).map_or(address, |known| &known.dialled);
             let mut lines = self.lines.lock();
-            let known = lines.get(&(peer, lane));
-            let known = known.filter(|line| line.address == address);
-            let failed = known.and_then(|line| match line.opening.peek() {
+            // Without pings, an idle connection outlives its peer's power cut unnoticed. Raft repeats
+            // its calls, but a proposal that is sent there has an unknown outcome.
+            let is_doubtful = |line: &Line| {
+                lane == Lane::LargeRequests
+                    && line.used.elapsed() > 2 * KEEPALIVE
+                    && !self.congestion.is_anywhere()
+            };
+            let known = lines.get_mut(&(peer, lane));
+            let known = known.filter(|line| line.address == address && !is_doubtful(line));
+            let failed = known.as_ref().and_then(|line| match line.opening.peek() {
                 Some(Err(error)) => Some((line.timeout, error.timed_out)),
                 _ => None,
             });
             match (known, failed) {
-                (Some(line), None) => line.opening.clone(),
+                (Some(line), None) => {
+                    line.used = Instant::now();
+                    line.opening.clone()
+                }
                 (_, failed) => {
                     let timeout = match failed {
                         _ if self.congestion.is_anywhere() => HANDSHAKE_TIMEOUT,
@@ -270,6 +282,7 @@ impl Peers {
                         address: address.to_owned(),
                         timeout,
                         opening: opening.clone(),
+                        used: Instant::now(),
                     };
                     lines.insert((peer, lane), line);
                     opening
@@ -371,4 +384,38 @@ pub(crate) fn described(error: &dyn std::error::Error) -> String {
         source = error.source();
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use tokio::io::DuplexStream;
+
+    /// The far ends of its connections, which never say anything.
+    #[derive(Debug, Default)]
+    struct Silent(Mutex<Vec<DuplexStream>>);
+
+    #[async_trait::async_trait]
+    impl Dialer for Silent {
+        async fn dial(&self, _address: &str) -> std::io::Result<Stream> {
+            let (near, far) = tokio::io::duplex(4096);
+            self.0.lock().push(far);
+            Ok(Box::pin(near))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_proposal_is_not_sent_on_a_connection_that_may_have_died_unnoticed() {
+        let (dialer, cluster) = (Arc::new(Silent::default()), "c".to_owned());
+        let peers = Peers::new(Member { cluster, id: 1 }, None, dialer.clone());
+        for (idle_seconds, connections) in [(0, 1), (3, 1), (3, 1), (60, 2)] {
+            tokio::time::advance(Duration::from_secs(idle_seconds)).await;
+            peers
+                .channel(2, "peer:1", Lane::LargeRequests)
+                .await
+                .unwrap();
+            assert_eq!(dialer.0.lock().len(), connections);
+        }
+    }
 }

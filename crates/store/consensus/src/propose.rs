@@ -362,7 +362,10 @@ impl Consensus {
             if was_not_sent(&status) {
                 AskError::NotSent(status.to_string())
             } else {
-                AskError::Lost(status.to_string())
+                AskError::Lost(format!(
+                    "the call to member {member} failed: {}",
+                    status.message()
+                ))
             }
         })?;
         let body = envelope.into_inner().body;
