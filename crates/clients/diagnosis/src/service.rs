@@ -335,3 +335,10 @@ fn with_address(look: &Lookup<'_>, verdict: Verdict, service: &Service) -> Verdi
     };
     verdict.raise(level, State::NoExternalAddress).quoting(why)
 }
+
+/// Whether Pontoon is to give a LoadBalancer an address, and nobody reaches it until then.
+pub(crate) fn awaits_address(look: &Lookup<'_>, service: &Service) -> bool {
+    service.spec.load_balancer_class.is_none()
+        && service.label(GATEWAY).is_none()
+        && with_address(look, Verdict::open(), service).level == Some(Level::Failing)
+}

@@ -7,6 +7,7 @@ use crate::{
     pod::{self, Status as _},
     rollout::config,
     routing::ingress,
+    service,
     wording::{Rollout, State, Wait},
 };
 use Progress::{Done, Failed, Waiting};
@@ -66,6 +67,9 @@ pub(crate) fn of(look: &Lookup<'_>, applied: &Value, present: &Value) -> Progres
             fault.map_or(Done, |it| Waiting(Wait::in_state(it.state)))
         }
         Body::Ingress(it) => ingress::awaited(look, it).map_or(Done, Waiting),
+        Body::Service(it) if service::awaits_address(look, it) => {
+            Waiting(Wait::in_state(State::NoExternalAddress))
+        }
         Body::Unreadable(it) => Failed(Wait::in_state(State::unreadable(&it.spec.0))),
         _ => Done,
     }

@@ -317,6 +317,9 @@ impl Rollout<'_> {
     }
 
     /// Deletes old sets beyond the history limit, oldest revision first, if nothing of them runs.
+    ///
+    /// After a rollback, those between the good and the failed revision go too. None of them passed
+    /// its trial, and `kubectl rollout undo` would choose the last one.
     pub(crate) fn clean_up(
         &self,
         plan: &mut Plan,
@@ -334,8 +337,12 @@ impl Rollout<'_> {
             })
             .collect();
         old.sort_by_key(|set| (set.revision(), set.created()));
-        let surplus = old.len().saturating_sub(limit);
-        for set in old.into_iter().take(surplus) {
+        let good = revisions.failed.and(revisions.new);
+        let proven = good.map_or(old.len(), |good| {
+            old.partition_point(|set| set.revision() < good.revision())
+        });
+        let surplus = proven.saturating_sub(limit);
+        for set in old[..surplus].iter().chain(&old[proven..]) {
             let observed = set
                 .set
                 .status

@@ -31,7 +31,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         return namespace(review, object);
     }
     if review.writes_kind::<Service>() {
-        warn_of_ports(review, object);
+        judge_ports(review, object)?;
     }
     ipv6_nodes::warn(review, object);
     match host_port(review, object).or(addresses::objection(review)?) {
@@ -78,14 +78,26 @@ fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
     Ok(())
 }
 
-/// The service is stored, because its cluster IP and its node ports work.
-fn warn_of_ports(review: &Review<'_>, service: &Value) {
-    if !ports::wanted(review.view, service).is_empty()
-        && let Some(why) =
-            ports::refusal_with(review.view, service, ports::granted(review, service))
+/// A service gets all its ports at the nodes or none. It is stored without them, because its cluster
+/// IP and its node ports work, unless it would lose a port at which it serves.
+fn judge_ports(review: &Review<'_>, service: &Value) -> Result<(), Stop> {
+    let (view, wanted) = (review.view, ports::wanted(review.view, service));
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let refusal = ports::refusal_with(view, service, ports::granted(review, service));
+    let held = review.old.map(ports::held).unwrap_or_default();
+    let added = &wanted - &held;
+    if let Some(kept) = wanted.intersection(&held).next()
+        && !added.is_empty()
+        && let Some(why) = refusal.clone().or_else(|| ports::taken(view, &added))
     {
+        return review.forbid(format!("the service would lose port {kept}: {why}"));
+    }
+    if let Some(why) = refusal {
         review.warn(format!("the service gets no external address: {why}"));
     }
+    Ok(())
 }
 
 fn host_port(review: &Review<'_>, object: &Value) -> Option<String> {

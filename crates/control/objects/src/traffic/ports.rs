@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{Service, ServiceSpec, ServiceStatus};
 use pontoon_api::{Resource as _, pool};
 use pontoon_routes::Port;
 use pontoon_routes::tenancy::{Excuse, Record};
-use pontoon_state::{View, level};
+use pontoon_state::{DecodeError, Object, Summary, View, level};
 use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -109,6 +109,33 @@ pub fn held(service: &Value) -> BTreeSet<Port> {
     let ports = entry.filter(|it| it.ip.is_some()).and_then(|it| it.ports);
     let ports = ports.iter().flatten();
     ports.filter_map(|it| port(&it.protocol, it.port)).collect()
+}
+
+pub(super) struct ServicePorts {
+    pub(super) listed: BTreeSet<Port>,
+    pub(super) at_nodes: BTreeSet<Port>,
+}
+
+impl Summary for ServicePorts {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let service = object.value()?;
+        Ok(Self {
+            listed: listed(outline::spec(&service)).collect(),
+            at_nodes: held(&service),
+        })
+    }
+}
+
+/// Which service has one of these ports at the addresses of the nodes.
+pub(crate) fn taken(view: &View, ports: &BTreeSet<Port>) -> Option<String> {
+    view.of::<Service>().list(None).find_map(|service| {
+        let (held, key) = (service.summary::<ServicePorts>().ok()?, service.key());
+        let port = held.at_nodes.intersection(ports).next()?;
+        Some(format!(
+            "port {port} of the nodes belongs to service {}/{}: choose another port",
+            key.namespace, key.name
+        ))
+    })
 }
 
 /// Why a service does not get the addresses of the nodes.

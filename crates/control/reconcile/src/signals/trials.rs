@@ -159,6 +159,25 @@ fn a_rollback_leaves_the_spec_alone_and_holds_when_the_manifest_is_applied_again
 }
 
 #[test]
+fn after_two_bad_versions_the_previous_revision_is_the_good_one() {
+    let mut cluster = Cluster::serving(&CAREFUL, json!({}));
+    cluster.edit(DEPLOYMENTS, Part::Main, |web| {
+        web["spec"]["revisionHistoryLimit"] = 10.into()
+    });
+    for bad in ["j", "k"] {
+        cluster.set_image(bad);
+        cluster.report(bad, false, 1);
+    }
+    let sets = cluster.view.list("replicasets", None);
+    let mut kept = Vec::from_iter(sets.map(|set| {
+        set.value().unwrap()["spec"]["template"]["spec"]["containers"][0]["image"].to_string()
+    }));
+    kept.sort();
+    assert_eq!(kept, [r#""i""#, r#""k""#]);
+    assert_eq!(cluster.images(), "iiii");
+}
+
+#[test]
 fn a_canary_fails_by_its_probe_and_by_deadlines() {
     for (within, was_ready, seconds, why) in [
         ("1h", true, 0, "stopped being ready"),

@@ -188,6 +188,30 @@ fn what_an_administrator_installs_takes_no_port_from_a_site() {
 }
 
 #[test]
+fn a_port_that_cannot_be_had_costs_a_service_none_of_those_that_it_has() {
+    let cluster = two_teams();
+    let serving = |name: &str, port: u16| {
+        let made = cluster.add(Administrator, &balancer(name, port)).object;
+        let entry = json!([{"ip": "192.0.2.1", "ports": [{"port": port, "protocol": "TCP"}]}]);
+        let field = "/status/loadBalancer/ingress";
+        cluster.set(Administrator, &made, field, entry).unwrap();
+        made
+    };
+    let web = serving("shop/web", 80);
+    serving("bank/db", 5432);
+    let mut site = ingress("bank/site", "web");
+    site["spec"]["tls"] = json!([{"hosts": ["bank.test"]}]);
+    cluster.add(Administrator, &site);
+    let add = |port: u16| {
+        let ports = json!([{"name": "a", "port": 80}, {"name": "b", "port": port}]);
+        cluster.set(Administrator, &web, "/spec/ports", ports)
+    };
+    refused(add(443), "would lose port 80/TCP: port 443/TCP");
+    refused(add(5432), "belongs to service bank/db");
+    assert!(!cluster.is_refused(&add(8443).unwrap()));
+}
+
+#[test]
 fn an_administrators_apply_completes_no_port_that_a_team_has_prepared() {
     let cluster = two_teams();
     let apply = |sent: Value| {

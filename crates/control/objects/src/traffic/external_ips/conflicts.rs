@@ -2,36 +2,22 @@
 
 use super::Grants;
 use crate::node_restriction::addresses::hosts;
+use crate::pools;
 use crate::services::NODE_PORTS;
 use crate::summaries::NodeSummary;
+use crate::traffic::ServiceAddresses;
+use crate::traffic::ports::{self, ServicePorts};
 use crate::traffic::reserved_ports;
-use crate::traffic::{ServiceAddresses, ports};
-use crate::{outline, pools};
 use ipnet::{IpNet, Ipv4Net};
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use pontoon_routes::Port;
-use pontoon_state::{DecodeError, Key, Object, Summary, View, records};
+use pontoon_state::{DecodeError, Key, View, records};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// Git servers have it at addresses of their own.
 const SSH: Port = Port::Tcp(22);
-
-struct ServicePorts {
-    listed: BTreeSet<Port>,
-    at_nodes: BTreeSet<Port>,
-}
-
-impl Summary for ServicePorts {
-    fn of(object: &Object) -> Result<Self, DecodeError> {
-        let service = object.value()?;
-        Ok(Self {
-            listed: ports::listed(outline::spec(&service)).collect(),
-            at_nodes: ports::held(&service),
-        })
-    }
-}
 
 /// Why the Service `own` cannot have these ports at an address. Without `pod_network`, only the
 /// nodes' parts of it count.
