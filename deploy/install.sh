@@ -126,7 +126,8 @@ install_program() {
   if systemctl is-active --quiet pontoon-server pontoon-agent 2>/dev/null; then
     echo "Pontoon is installed. Next, on one machine at a time: systemctl try-restart pontoon-server pontoon-agent"
   else
-    echo "Pontoon is installed. Next: pontoon cluster init"
+    # On Rocky and Alma, sudo does not search /usr/local/bin.
+    echo "Pontoon is installed. Next: ${prefix:+$prefix/bin/}pontoon cluster init"
   fi
 }
 

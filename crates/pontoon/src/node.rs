@@ -409,6 +409,7 @@ impl Node {
             instance: &network.instance,
             limits: matches!(network.place, NetworkHome::Machine),
         };
+        runtimes::check_complete(engines, data_dir)?;
         let runtimes = runtimes::open(engines, home).await?;
         let missing = runtimes.iter().flat_map(|r| r.capabilities().missing());
         words.extend(missing.map(str::to_owned));

@@ -7,9 +7,9 @@ use pontoon_docker::{DockerConfig, DockerRuntime};
 use pontoon_images::ImageSettings;
 use pontoon_process::{ImageStore, ProcessConfig, ProcessRuntime};
 use pontoon_runtime::Runtime;
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::{fmt, io};
 
 /// The images of the process runtime, in the data directory.
 pub(crate) const PROCESS_IMAGES: &str = "images";
@@ -43,6 +43,62 @@ pub(crate) struct Home<'a> {
     pub(crate) instance: &'a str,
     /// Whether the node may make control groups.
     pub(crate) limits: bool,
+}
+
+/// Each runtime, and its directory in the data directory.
+const STATE_DIRECTORIES: [(&str, &str); 3] = [
+    ("process", "runtime"),
+    ("containerd", "containerd"),
+    ("docker", "docker"),
+];
+
+/// A runtime that the agent does not open has pods. They outlive an agent, so each would run twice.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the runtime {runtime} still has pods on this node, and they would run twice. Set --runtime to \
+     {named},{runtime} until they are replaced. If none of them can run any more, delete {}",
+    sandboxes.display()
+)]
+struct PodsLeft {
+    runtime: &'static str,
+    named: String,
+    sandboxes: PathBuf,
+}
+
+/// Refuses unless `engines` has each runtime with pods in the data directory.
+pub(crate) fn check_complete(engines: &[Engine], data_dir: &Path) -> anyhow::Result<()> {
+    let named = Vec::from_iter(engines.iter().map(ToString::to_string));
+    for (runtime, directory) in STATE_DIRECTORIES {
+        let sandboxes = data_dir.join(directory).join("sandboxes");
+        if !named.iter().any(|it| it == runtime)
+            && has_record(&sandboxes).with_context(|| sandboxes.display().to_string())?
+        {
+            let named = named.join(",");
+            anyhow::bail!(PodsLeft {
+                runtime,
+                named,
+                sandboxes
+            });
+        }
+    }
+    Ok(())
+}
+
+/// Each runtime writes the record of a sandbox before it starts a program, and deletes it last.
+fn has_record(sandboxes: &Path) -> io::Result<bool> {
+    if !sandboxes.try_exists()? {
+        return Ok(false);
+    }
+    for sandbox in sandboxes.read_dir()? {
+        let sandbox = sandbox?.path();
+        if ["sandbox.json", "record.json"]
+            .iter()
+            .any(|it| sandbox.join(it).exists())
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Opens the runtimes in the order in which they were named.
@@ -113,4 +169,23 @@ async fn docker(socket: &Path, home: Home<'_>) -> anyhow::Result<DockerRuntime> 
     };
     let opened = DockerRuntime::open(config).await;
     opened.context("the runtime docker cannot be opened")
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_runtime_with_pods_cannot_be_left_out() {
+        let data = tempfile::tempdir().unwrap();
+        let docker = Engine::Docker(PathBuf::new());
+        let sandbox = data.path().join("runtime/sandboxes/a");
+        std::fs::create_dir_all(&sandbox).unwrap();
+        check_complete(std::slice::from_ref(&docker), data.path()).unwrap();
+        std::fs::write(sandbox.join("sandbox.json"), "{}").unwrap();
+        let refusal = check_complete(std::slice::from_ref(&docker), data.path()).unwrap_err();
+        assert!(refusal.to_string().contains("`--runtime docker,process`"));
+        check_complete(&[docker, Engine::Process], data.path()).unwrap();
+    }
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! STATE/lock                               held by the one agent that owns the directory
-//! STATE/images/                            who may use private images
+//! STATE/images/                            loaded images, and who may use private ones
 //! STATE/volumes/SANDBOX/NAME/              image volumes
 //! STATE/sandboxes/SANDBOX/record.json      without it the directory is rubbish
 //!                         resolv.conf, hosts

@@ -44,6 +44,8 @@ class Case:
     outside: dict[str, str] = field(default_factory=dict)
     # By phase, scripts that replace its usual command. What they print is compared.
     commands: dict[str, str] = field(default_factory=dict)
+    # The commands of a random sequence, in place of the phases.
+    steps: list[str] = field(default_factory=list)
     # Services that do not report to the journal.
     offline: list[str] = field(default_factory=list)
     # By `PHASE/PROBE`, which may have wildcards.

@@ -17,6 +17,7 @@ from case import Case, read_cases
 from comparison import compare
 from observe import Record, Trial, prepare
 from sandbox import Docker, Engine, Failure, Machine, Pontoon
+from sequence import Sequence, sequences
 from specification import Schema, check_coverage
 
 
@@ -48,6 +49,7 @@ def main(options: Options) -> int:
         raise Failure("\n".join(problems))
     if options.only == "keys":
         return 0
+    cases += sequences()
     if os.geteuid() != 0:
         raise Failure("run this test as root")
     for pattern in options.cases:
@@ -89,7 +91,7 @@ def run_side(options: Options, side: str, cases: list[Case], records: dict[str, 
             builder.load(machine.home / "images.tar")
 
         def run_case(case: Case) -> None:
-            record = records[case.name][side] = Trial(engine, case).run()
+            record = records[case.name][side] = (Sequence if case.steps else Trial)(engine, case).run()
             stored = {"fingerprint": fingerprint(options, case), **asdict(record)}
             (machine.logs / f"{case.name}.json").write_text(json.dumps(stored, indent=1))
             problems = compare(case, records[case.name])
@@ -114,7 +116,7 @@ def fingerprint(options: Options, case: Case) -> str:
 @cache
 def method(compose_program: Path) -> bytes:
     """A digest of what decides a record, apart from the case."""
-    sources = (Path(__file__).with_name(it) for it in ("observe.py", "busybox.py", "serve.sh", "probes.sh"))
+    sources = (Path(__file__).with_name(it) for it in ("observe.py", "sequence.py", "busybox.py", "serve.sh", "probes.sh"))
     digest = hashlib.sha256(subprocess.check_output(["sh", "-c", "PATH=$PATH:/usr/sbin dockerd --version"]))
     for path in (compose_program, *sources):
         digest.update(path.read_bytes())

@@ -73,15 +73,18 @@ class Trial:
         self.log.write_text("")
         self.journal.touch()
         try:
-            for phase, usual in PHASES.items():
-                self.phase = phase
-                self.play(self.case.commands.get(phase, usual))
+            self.play_all()
         except Failure as failure:
             self.record.errors.append(f"{self.phase}: {failure}")
             why = f"pontoon why -n {self.case.name}; " if self.engine.name == "pontoon" else ""
             with suppress(Failure):
                 self.shell(f"set +e; compose logs; {why}{self.case.commands.get('end', PHASES['end'])}")
         return self.record
+
+    def play_all(self) -> None:
+        for phase, usual in PHASES.items():
+            self.phase = phase
+            self.play(self.case.commands.get(phase, usual))
 
     def play(self, command: str) -> None:
         if self.phase in ("up", "edit"):

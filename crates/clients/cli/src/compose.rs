@@ -100,6 +100,7 @@ impl From<MoveInFlags> for MoveInOptions {
         Self {
             take_over: flags.take_over,
             ignore_conflicts: flags.ignore_conflicts,
+            ..Self::default()
         }
     }
 }

@@ -153,3 +153,6 @@ pub const COPY_HEADER_BYTES: u64 = 1 << 20;
 
 /// Skipped files that `cp` names. The others are counted, to keep it to one screen.
 pub const COPY_WARNINGS: usize = 20;
+
+/// How long the pod for a copy lives if its command was killed.
+pub(crate) const COPY_POD_LIFE: Duration = Duration::from_secs(24 * 3600);

@@ -41,6 +41,8 @@ pub enum ComposeError {
     NoFiles,
     #[error("{}", joined(failures, "\n"))]
     NotPulled { failures: Vec<Remark> },
+    #[error("{}", joined(failures, "\nerror: "))]
+    NoImages { failures: Vec<Remark> },
     #[error(
         "the image that {service} runs is unknown, and its container may have the only copy of a VOLUME's data: {why}"
     )]
@@ -123,6 +125,9 @@ impl ComposeError {
                 "go to the project's directory, or write `pontoon compose -f FILE`".to_owned()
             }
             Self::NotPulled { .. } => "running services keep their images".to_owned(),
+            Self::NoImages { .. } => {
+                "no service was changed. Check the name. For a private registry, run `docker login` and add --with-registry-auth. `pontoon image load` takes an archive".to_owned()
+            }
             Self::UnknownFormerImage { workload, .. } => format!(
                 "apply again when this is fixed, or give that data up with: {command}",
                 command = suggest!("pontoon delete").followed_by(workload)

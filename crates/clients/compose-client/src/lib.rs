@@ -19,6 +19,7 @@ pub mod internal {
     pub use crate::project::images::ImageLookup;
     pub use crate::project::move_in::MoveInOptions;
     pub use crate::project::services::{FileSearch, Sources};
+    pub use crate::project::tags::BuildPolicy;
     pub use crate::project::{Project, ProjectOptions, is_compose, read as read_project};
 
     pub mod data_loss {

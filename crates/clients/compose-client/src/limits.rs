@@ -13,3 +13,9 @@ pub(crate) const REGISTRY_SILENCE: Duration = Duration::from_secs(5);
 
 /// How often a project looks for the first ready node of a cluster.
 pub(crate) const FIRST_NODE_POLL: Duration = Duration::from_millis(250);
+
+/// How often a write is repeated after somebody else has changed its object.
+pub(crate) const WRITE_RETRIES: u8 = 5;
+
+/// How long Docker may take to tell what a tag names.
+pub(crate) const TAG_ANSWER: Duration = Duration::from_secs(20);

@@ -6,8 +6,11 @@ mod docker;
 pub(crate) mod images;
 mod members;
 pub(crate) mod move_in;
+mod namespace;
+mod registry_auth;
 mod servers;
 pub(crate) mod services;
+pub(crate) mod tags;
 
 use crate::{
     error::{ComposeError, GATEWAY_PORTS_LABEL},
@@ -30,7 +33,7 @@ use pontoon_operations::internal::{
 use pontoon_types::internal::PASTED_BYTES;
 use pontoon_types::internal::suggest;
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{fs, io, time::Duration};
 
@@ -53,6 +56,8 @@ pub struct ProjectOptions {
     pub rerun: Rerun,
     /// How long to wait in a cluster without a ready node.
     pub first_node_wait: Duration,
+    /// The caller calls [`Project::need_images`], so an image that cannot be had gets no warning.
+    pub demands_images: bool,
 }
 
 /// All compose files of one command.
@@ -71,6 +76,9 @@ pub struct Project {
     image_lookup: ImageLookup,
     /// The services about whose image a warning was printed.
     unread_images: BTreeSet<String>,
+    demands_images: bool,
+    /// By service, why its image could not be had.
+    missing_images: BTreeMap<String, String>,
     /// The project's workloads in the cluster.
     running: Vec<Value>,
     /// By kind and name, the workloads of which the account cannot tell whether they exist.
@@ -172,7 +180,11 @@ impl Project {
             )
             .await?,
         );
-        target.images = pontoon_compose::built_images(&running);
+        Box::pin(namespace::note(session, &namespace, &mut target)).await?;
+        target.note_built_images(&model, &running);
+        if image_lookup == ImageLookup::Always {
+            target.local_images.clear();
+        }
         target.port_nodes.note_workloads(&running);
         target.secrets = Some(SecretVersions::new(&namespace, &running));
         let claims = Box::pin(Members::read(session, CLAIMS, &namespace, &name, &[])).await?;
@@ -198,6 +210,8 @@ impl Project {
             rerun: Rerun::Nothing,
             image_lookup,
             unread_images: BTreeSet::new(),
+            demands_images: args.demands_images,
+            missing_images: BTreeMap::new(),
             manifests: Manifests::default(),
         };
         project.note_claims(&claims.found);
@@ -234,9 +248,7 @@ impl Project {
             project.render(session, warnings)?;
         }
         project.spare_gateway(session).await?;
-        if session.namespace_is_given {
-            project.spare_claims(session).await?;
-        }
+        project.spare_claims(session).await?;
         Ok(project)
     }
 
@@ -320,9 +332,16 @@ impl Project {
         Ok(versions)
     }
 
-    /// In a shared namespace, two applications may both call a volume `data`.
+    /// In a shared namespace, two applications may both call a volume `data`. In the project's own, a
+    /// PVC of no project was made for it.
     async fn spare_claims(&self, session: &Session) -> Result<(), ComposeError> {
-        let labels = format!("{PROJECT_LABEL}!={}", self.name);
+        if self.of_kind("PersistentVolumeClaim").next().is_none() {
+            return Ok(());
+        }
+        let mut labels = format!("{PROJECT_LABEL}!={}", self.name);
+        if self.namespace == self.name {
+            labels = format!("{labels},{PROJECT_LABEL}");
+        }
         let others = visible(session, CLAIMS, &self.namespace, &labels).await?;
         let others = BTreeSet::from_iter(others.iter().map(fields::name));
         for (object, at) in self.of_kind("PersistentVolumeClaim") {
@@ -335,6 +354,26 @@ impl Project {
             }
         }
         Ok(())
+    }
+
+    async fn spare_named_volumes(
+        &self,
+        session: &Session,
+        frontend: &mut dyn Frontend,
+    ) -> Result<(), ComposeError> {
+        if !self.manifests.has_new_named_volumes() {
+            return Ok(());
+        }
+        let claims = match Box::pin(session.all(CLAIMS, "")).await {
+            Err(error) if error.is_forbidden() => {
+                frontend.note("note: a volume's name counts only in this namespace, because you may not list the PVCs of others");
+                visible(session, CLAIMS, &self.namespace, "").await?
+            }
+            all => Vec::from_iter(all?.into_iter().map(|it| it.value)),
+        };
+        self.manifests
+            .fit_named_volumes(&self.model, &self.namespace, &claims)
+            .map_err(refused)
     }
 
     /// The server gives an administrator ports 80 and 443, also when that hides other sites.
@@ -372,10 +411,22 @@ impl Project {
         frontend: &mut dyn Frontend,
         prunes: bool,
     ) -> Result<(), ComposeError> {
+        Box::pin(self.check_without(None, session, frontend, prunes)).await
+    }
+
+    /// As [`Project::check`], for a `run` of the service `task`.
+    pub async fn check_without(
+        &self,
+        task: Option<&str>,
+        session: &Session,
+        frontend: &mut dyn Frontend,
+        prunes: bool,
+    ) -> Result<(), ComposeError> {
         let asked = pontoon_client::internal::compose_obstacle(&session.client, &self.namespace);
         if let Some(why) = Box::pin(asked).await? {
             return Err(ComposeError::ClusterTooOld { why });
         }
+        Box::pin(self.spare_named_volumes(session, frontend)).await?;
         let services = self.graph().choose(&[]).unwrap_or_default();
         for name in Box::pin(self.missing_claims(session, &services)).await? {
             frontend.note(&format!(
@@ -411,7 +462,7 @@ impl Project {
         }
         for warning in self
             .manifests
-            .fit_among(&self.model, &cluster, prunes)
+            .fit_without(task, &self.model, &cluster, prunes)
             .map_err(refused)?
         {
             frontend.note(&format!("Warning: {warning}"));

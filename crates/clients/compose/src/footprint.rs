@@ -29,6 +29,8 @@ pub struct ServiceFootprint {
     pub at: Place,
     /// Its `image`, unless it is built.
     pub image: Option<String>,
+    /// Its variables.
+    pub environment: BTreeMap<String, String>,
     /// Its `restart`; empty without one.
     pub restart: String,
     /// How many pods it has at once; 1 for a global service.
@@ -71,6 +73,8 @@ pub struct DataMount {
     pub is_per_replica: bool,
     /// The part of the PVC that it shows.
     pub sub_path: String,
+    /// The path of the node that it shows.
+    pub path: Option<PathBuf>,
     /// The path of the node, if the service may write to it.
     pub written_path: Option<PathBuf>,
     /// Whether the service's workload in the cluster has this path already.
@@ -99,6 +103,9 @@ impl Footprint {
                 key: key.clone(),
                 at: node.at.clone(),
                 image: node.get("build").is_none().then(|| image.to_owned()),
+                environment: (node.entries("environment"))
+                    .filter_map(|(name, it)| Some((name.clone(), it.scalar()?.to_owned())))
+                    .collect(),
                 restart: node.word("restart")?.to_owned(),
                 replicas: spec.replicas.or(spec.parallelism).unwrap_or(1),
                 node: spec.template.node().map(str::to_owned),
@@ -171,6 +178,7 @@ fn mounts(
             claim: source.persistent_volume_claim.claim_name.map(str::to_owned),
             is_per_replica: per_replica.contains(name),
             sub_path: mount.sub_path.to_owned(),
+            path: path.map(PathBuf::from),
             written_path: path.filter(|_| !mount.read_only).map(PathBuf::from),
             is_deployed: old.get(name).is_some_and(|it| it.host_path.path == path),
         };
@@ -188,11 +196,14 @@ fn docker_volume(model: &Model, mount: &Node) -> Result<Option<String>> {
     else {
         return Ok(None);
     };
-    Ok(Some(
-        match volume.get("external.name").or(volume.get("name")) {
-            Some(name) => name.text()?.to_owned(),
-            None if volume.flag("external")? => key.to_owned(),
-            None => format!("{}_{key}", docker_name(model)),
-        },
-    ))
+    docker_volume_name(model, key, volume).map(Some)
+}
+
+/// The name that Docker gives a volume of the top-level section.
+pub(crate) fn docker_volume_name(model: &Model, key: &str, volume: &Node) -> Result<String> {
+    Ok(match volume.get("external.name").or(volume.get("name")) {
+        Some(name) => name.text()?.to_owned(),
+        None if volume.flag("external")? => key.to_owned(),
+        None => format!("{}_{key}", docker_name(model)),
+    })
 }

@@ -143,7 +143,8 @@ impl Origin<'_> {
                     }
                     "" | "rw" | "z" | "Z" | "private" | "rprivate" | "cached" | "delegated"
                     | "consistent" => {}
-                    _ => return node.refuse(format!("{option:?} is not an option of a volume")),
+                    // Docker Compose ignores it too, and official files have such options.
+                    _ => long.set("x-unknown", node.at.text(option)),
                 }
             }
             node.content = long.content;

@@ -64,6 +64,8 @@ pub struct Model {
     pub(crate) root: Node,
     /// Services whose profiles are not active.
     pub(crate) inactive: BTreeSet<String>,
+    /// Whether one of them has a bind mount.
+    pub(crate) has_inactive_binds: bool,
     pub(crate) input_bytes: usize,
     pub(crate) most_bytes: usize,
 }
@@ -152,13 +154,13 @@ pub fn load(
     };
     let mut root = loader.project(&at, documents, &directory, &lookup, 0)?;
     services::scale(&mut root, &command.scale)?;
-    let mut inactive = BTreeSet::new();
+    let (mut inactive, mut has_inactive_binds) = (BTreeSet::new(), false);
     if let Some(services) = root.get_mut("services").and_then(Node::map_mut) {
-        inactive.extend(
-            services
-                .extract_if(.., |_, it| !loader.is_active(it))
-                .map(|(name, _)| name),
-        );
+        for (name, service) in services.extract_if(.., |_, it| !loader.is_active(it)) {
+            let mut mounts = service.items("volumes").iter();
+            has_inactive_binds |= mounts.any(|it| it.word("type") == Ok("bind"));
+            inactive.insert(name);
+        }
     }
     Ok(Model {
         name: units::label(&name),
@@ -166,6 +168,7 @@ pub fn load(
         directory,
         root,
         inactive,
+        has_inactive_binds,
         input_bytes: budget.input_bytes(),
         most_bytes,
     })

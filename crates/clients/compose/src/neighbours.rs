@@ -76,11 +76,32 @@ impl Manifests {
         cluster: &[Value],
         prunes: bool,
     ) -> Result<BTreeSet<Remark>> {
+        self.fit_without(None, model, cluster, prunes)
+    }
+
+    /// As [`Self::fit_among`], for a `run` of the service `task`. Its pod waits for no writer, and has
+    /// none of the service's ports.
+    ///
+    /// # Errors
+    /// When another service would wait for ever.
+    #[doc(hidden)]
+    pub fn fit_without(
+        &self,
+        task: Option<&str>,
+        model: &Model,
+        cluster: &[Value],
+        prunes: bool,
+    ) -> Result<BTreeSet<Remark>> {
         let (objects, cluster) = (
             self.decoded(),
             &Vec::from_iter(cluster.iter().map(Object::of)),
         );
-        let (mut warnings, next) = (BTreeSet::new(), NextVersion::of(self, &objects));
+        let (mut warnings, mut next) = (BTreeSet::new(), NextVersion::of(self, &objects));
+        let is_task =
+            |it: &Object<'_>| task.is_some() && it.metadata.labels.get(PART_LABEL) == task;
+        for writers in next.writers.values_mut() {
+            writers.retain(|it| !is_task(&it.0));
+        }
         warnings.extend(self.port_warnings(cluster));
         warnings.extend(self.runtime_warnings(cluster));
         let inactive = BTreeSet::from_iter(model.inactive.iter().map(|it| label(it)));
@@ -89,7 +110,8 @@ impl Manifests {
         let serving = cluster
             .iter()
             .filter(|it| next.replaces(it) && !addresses(it).is_empty());
-        let held = BTreeSet::from_iter(serving.flat_map(published));
+        let of_task = objects.iter().map(|it| &it.0).filter(|it| is_task(it));
+        let held = BTreeSet::from_iter(serving.chain(of_task).flat_map(published));
         for old in cluster {
             next.spare_container_data(old)?;
             let is_orphan = next.has_project_of(old);
@@ -145,7 +167,7 @@ impl Manifests {
                     warnings.insert(remark);
                 }
             }
-            if is_orphan && old.service().is_some() {
+            if is_orphan && old.service().is_some() && task.is_none() {
                 warnings.insert(
                     model
                         .root

@@ -108,7 +108,21 @@ partial_structs! {
     struct SecretSource<'a> { secret_name: Option<&'a str>, items: List<SecretItem> }
     struct SecretItem { mode: Option<u64> }
 
-    struct Affinity<'a> { #[serde(borrow)] node_affinity: NodeAffinity<'a> }
+    struct Affinity<'a> {
+        #[serde(borrow)]
+        node_affinity: NodeAffinity<'a>,
+        pod_anti_affinity: PodAffinity<'a>,
+    }
+    struct PodAffinity<'a> {
+        #[serde(borrow, rename = "requiredDuringSchedulingIgnoredDuringExecution")]
+        required: List<PodTerm<'a>>,
+    }
+    struct PodTerm<'a> {
+        #[serde(borrow)]
+        label_selector: LabelSelector<'a>,
+        namespace_selector: Option<IgnoredAny>,
+    }
+    struct LabelSelector<'a> { #[serde(borrow)] match_labels: Strings<'a> }
     struct NodeAffinity<'a> {
         #[serde(borrow, rename = "requiredDuringSchedulingIgnoredDuringExecution")]
         required: NodeSelector<'a>,
@@ -289,4 +303,9 @@ pub(crate) fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Defaul
 /// Sets an annotation of an object or a pod template.
 pub(crate) fn annotate(object: &mut Value, key: &str, value: &str) {
     object["metadata"]["annotations"][key] = json!(value);
+}
+
+/// Sets a label of an object.
+pub(crate) fn set_label(object: &mut Value, key: &str, value: &str) {
+    object["metadata"]["labels"][key] = json!(value);
 }

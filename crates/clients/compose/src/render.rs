@@ -27,6 +27,7 @@ mod security;
 mod socket;
 mod tmpfs;
 mod traefik;
+mod volume_group;
 mod volumes;
 mod workload;
 mod writers;
@@ -34,7 +35,9 @@ mod writers;
 use crate::budget::{Budget, MAP_BYTES};
 use crate::image::{ImageConfig, ImageUse};
 use crate::limits::RENDERED_PER_BYTE;
+use crate::named_volumes::NamedVolume;
 use crate::node::{Node, Place, Remark, Result};
+use crate::object::set_label;
 use crate::port_nodes::PortNodes;
 use crate::secret_versions::SecretVersions;
 use crate::stored::StoredProject;
@@ -84,6 +87,18 @@ pub struct Target {
     /// The image of each service whose image is known, by the service's DNS label.
     #[doc(hidden)]
     pub image_configs: BTreeMap<String, ImageConfig>,
+    /// For each `image` that was taken from a Docker without a build, its name on the nodes.
+    #[doc(hidden)]
+    pub local_images: BTreeMap<String, String>,
+    /// The user may not write the project's Namespace, so that is not among the objects.
+    #[doc(hidden)]
+    pub omits_namespace: bool,
+    /// The namespace's Pod Security level forbids paths of nodes.
+    #[doc(hidden)]
+    pub forbids_host_paths: bool,
+    /// An administrator lets the namespace share networks.
+    #[doc(hidden)]
+    pub shares_networks: bool,
 }
 
 /// A project as objects.
@@ -102,6 +117,8 @@ pub struct Manifests {
     pub(crate) images: BTreeMap<String, ImageUse>,
     /// The line of each published port, by protocol and number.
     pub(crate) ports: BTreeMap<(String, u64), Place>,
+    /// By their PVCs, the volumes with a `name` or `external` that the project does not have yet.
+    pub(crate) named_volumes: BTreeMap<String, NamedVolume>,
 }
 
 struct Renderer<'a> {
@@ -109,6 +126,8 @@ struct Renderer<'a> {
     target: &'a Target,
     machine: &'a dyn Machine,
     namespace: &'a str,
+    /// Whether the namespace may have other projects, and other namespaces a project of this name.
+    is_guest: bool,
     warnings: &'a mut BTreeSet<Remark>,
     out: Manifests,
     /// Where each object is in `out`, by kind and name.
@@ -138,6 +157,8 @@ struct Draft<'a> {
     lifecycle: BTreeMap<&'static str, Value>,
     /// What is not in the pod, and restarts it when it changes.
     inputs: String,
+    /// See [`crate::running::TAG`].
+    tag: Option<String>,
     /// The mounts to which it writes lasting data, by their labels.
     writes: BTreeMap<String, &'a Node>,
     claims: BTreeSet<String>,
@@ -162,6 +183,7 @@ pub fn render(
         target,
         machine,
         namespace,
+        is_guest: *namespace != model.name || target.stored.has_guests(model),
         warnings,
         out: Manifests::default(),
         positions: BTreeMap::new(),
@@ -173,7 +195,7 @@ pub fn render(
         finished: BTreeMap::new(),
     };
     it.check_keys(&model.root, "")?;
-    if target.namespace.is_none() {
+    if *namespace == model.name && !target.omits_namespace {
         let own = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
         it.out.objects.push((own, model.root.at.clone()));
     }
@@ -202,6 +224,7 @@ pub fn render(
     it.warn_of_host_networks(&drafts)?;
     it.keep_together(&mut drafts)?;
     it.warn_of_ties(&drafts);
+    it.group_volumes(&drafts);
     drafts
         .into_iter()
         .try_for_each(|draft| it.workload(draft))?;
@@ -230,6 +253,7 @@ impl<'a> Renderer<'a> {
             lifecycle: BTreeMap::new(),
             name,
             inputs: String::new(),
+            tag: None,
             writes: BTreeMap::new(),
             claims: BTreeSet::new(),
             holds_node_ports: false,
@@ -275,7 +299,7 @@ impl<'a> Renderer<'a> {
         name: &str,
         mut object: Value,
     ) -> Result<()> {
-        object["metadata"]["labels"][PART_LABEL] = json!(label(service));
+        set_label(&mut object, PART_LABEL, &label(service));
         self.add(from, kind, name, object)
     }
 

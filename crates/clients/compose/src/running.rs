@@ -1,10 +1,10 @@
 //! What a project's workloads in the cluster mean for its next version.
 
-use crate::Manifests;
 use crate::node::Result;
 use crate::object::{Object, Pod, Volume, annotate};
 use crate::render::{WRITES_CLAIM, WRITES_PATH};
-use crate::units::digest;
+use crate::units::{digest, label};
+use crate::{Manifests, Model, Target};
 use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +22,48 @@ pub fn built_images(running: &[Value]) -> BTreeMap<String, String> {
             .then_some((it.service()?.to_owned(), image.to_owned()))
     };
     Object::by_age(running).iter().filter_map(built).collect()
+}
+
+/// On a workload that runs a built image: the `image` of the file that it stands for. It begins with
+/// [`LOCAL`] if the file does not build that.
+pub(crate) const TAG: &str = "compose.pontoon/tag";
+pub(crate) const LOCAL: &str = "local:";
+
+/// The repository of the images that a service gets from a Docker.
+#[must_use]
+pub fn built_repository(model: &Model, service: &str) -> String {
+    format!("{BUILT}{}/{service}", model.name)
+}
+
+/// The services whose workloads tell which tag they run. Those of release 0.3.0 do not.
+#[must_use]
+pub fn tagged_services(running: &[Value]) -> BTreeSet<&str> {
+    let workloads = running.iter().map(Object::of);
+    let tagged = workloads.filter(|it| it.metadata.annotations.get(TAG).is_some());
+    tagged.filter_map(|it| it.service()).collect()
+}
+
+impl Target {
+    /// Notes the built images that workloads run, as far as the files still name their tags.
+    #[doc(hidden)]
+    pub fn note_built_images(&mut self, model: &Model, running: &[Value]) {
+        let services = model.root.entries("services");
+        let written = BTreeMap::from_iter(services.map(|it| (label(it.0), it.1.word("image"))));
+        self.images = built_images(running);
+        for workload in Object::by_age(running) {
+            let tag = workload.metadata.annotations.get(TAG);
+            let Some((service, tag)) = workload.service().zip(tag) else {
+                continue;
+            };
+            if let Some(image) = tag.strip_prefix(LOCAL) {
+                let built = workload.spec.template.image().to_owned();
+                self.local_images.insert(image.to_owned(), built);
+            }
+            if written.get(service).is_some_and(|it| *it != Ok(tag)) {
+                self.images.remove(service);
+            }
+        }
+    }
 }
 
 /// Where each volume of a workload keeps its data; `None` for one that keeps none.

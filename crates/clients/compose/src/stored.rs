@@ -1,9 +1,10 @@
 //! Where a project in the cluster has its data.
 
 use crate::object::{Metadata, Object, Pod, SecretItem, decode};
-use crate::{Manifests, Model, Place, Remark};
+use crate::render::WRITER_LABEL;
+use crate::{Manifests, Model, Place, Remark, units::label};
 use pontoon_replication::internal::{SUMMARY, Summary};
-use pontoon_types::internal::{Command, suggest};
+use pontoon_types::internal::{Command, container_dns::NETWORK_PREFIX, suggest};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -37,6 +38,13 @@ pub(crate) struct StoredService {
     pub image_volumes: BTreeSet<String>,
     /// The Secrets whose files every user of the container can read.
     pub public_copies: BTreeSet<String>,
+    /// The Secrets that it mounts.
+    pub copies: BTreeSet<String>,
+    /// The names of its networks, each with the scope in its label.
+    pub networks: BTreeMap<String, String>,
+    /// Whether it keeps away from a writer of its name in its own namespace.
+    avoids_namesakes: bool,
+    is_of_0_3_or_later: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -156,6 +164,22 @@ impl StoredProject {
         }
     }
 
+    /// Release 0.3.0 took a project for a guest in its own namespace if `-n` had named that. Any other
+    /// form would replace its pods.
+    pub(crate) fn has_guests(&self, model: &Model) -> bool {
+        let keys =
+            BTreeMap::from_iter(model.root.entries("networks").map(|it| (label(it.0), it.0)));
+        let is_guest = |it: &StoredService| {
+            let mut own = it.networks.iter().filter(|it| *it.1 == model.name);
+            let is_shared = |key: &str| {
+                let name = label(&format!("{}_{key}", model.docker_name));
+                it.networks.contains_key(&name)
+            };
+            it.avoids_namesakes || own.any(|it| !is_shared(keys.get(it.0).unwrap_or(&it.0)))
+        };
+        (self.services.values()).any(|it| it.is_of_0_3_or_later && is_guest(it))
+    }
+
     /// The pod template of a service that may have data in its containers, if `next` does not have
     /// that service with the same image. It comes with the words for the workload in a command.
     #[must_use]
@@ -235,6 +259,20 @@ impl StoredService {
                 .annotation(IMAGE_VOLUMES)
                 .and_then(|it| serde_json::from_str(it).ok())
                 .unwrap_or_default(),
+            copies: volumes
+                .iter()
+                .filter_map(|it| it.secret.secret_name.map(str::to_owned))
+                .collect(),
+            networks: (template.metadata.labels.to_map().into_iter())
+                .filter_map(|(key, it)| Some((key.strip_prefix(NETWORK_PREFIX)?.into(), it.into())))
+                .collect(),
+            avoids_namesakes: (template.spec.affinity.pod_anti_affinity.required.iter()).any(
+                |it| {
+                    let selected = &it.label_selector.match_labels;
+                    it.namespace_selector.is_none() && selected.get(WRITER_LABEL).is_some()
+                },
+            ),
+            is_of_0_3_or_later: template.annotation(IMAGE_VOLUMES).is_some(),
             public_copies: volumes
                 .iter()
                 .filter(|it| it.secret.items.iter().all(is_public))

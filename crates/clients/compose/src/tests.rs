@@ -9,6 +9,7 @@ mod image;
 mod keys;
 mod life;
 mod names;
+mod namespaces;
 mod object;
 mod placement;
 mod replicas;

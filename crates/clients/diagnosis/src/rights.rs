@@ -2,11 +2,28 @@
 
 /// For a resource. The namespace is empty for the whole cluster.
 pub fn missing(verb: &str, group: &str, resource: &str, namespace: &str) -> String {
+    if lifts_pod_security(verb, group, resource) {
+        return format!(
+            "leave this to an administrator: whoever may {verb} {resource} can get around Pod Security"
+        );
+    }
     told(
         &format!("apiGroups: [{group:?}], resources: [{resource:?}]"),
         verb,
         namespace,
     )
+}
+
+/// A namespace's labels set its level, a PersistentVolume can name a path of a node, and a node's
+/// port runs commands in all its pods. The other verbs lead to any right.
+fn lifts_pod_security(verb: &str, group: &str, resource: &str) -> bool {
+    match (group, resource) {
+        _ if matches!(verb, "bind" | "escalate" | "impersonate") => true,
+        ("" | "*", "namespaces" | "persistentvolumes" | "*") => {
+            matches!(verb, "create" | "update" | "patch" | "*")
+        }
+        _ => (group, resource) == ("", "nodes/proxy"),
+    }
 }
 
 /// For a URL.
@@ -40,5 +57,24 @@ pub fn of_refusal(text: &str) -> Option<String> {
         ] => Some(missing(verb, group, resource, namespace)),
         ["resource ", resource, _, group, ..] => Some(missing(verb, group, resource, "")),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_rule_is_advised_that_lifts_pod_security() {
+        for (verb, resource, is_advised) in [
+            ("patch", "namespaces", false),
+            ("create", "persistentvolumes", false),
+            ("impersonate", "users", false),
+            ("get", "namespaces", true),
+            ("patch", "secrets", true),
+        ] {
+            let hint = missing(verb, "", resource, "shop");
+            assert_eq!(hint.contains("rule"), is_advised, "{hint}");
+        }
     }
 }

@@ -12,6 +12,7 @@ mod capacity;
 mod claims;
 mod classes;
 mod ephemeral;
+mod group;
 mod kept;
 mod needs;
 mod phases;

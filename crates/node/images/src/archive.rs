@@ -23,7 +23,6 @@ use crate::stored::{self, ImageError};
 mod docker;
 pub(crate) mod export;
 mod pieces;
-pub(crate) mod repack;
 pub(crate) mod single;
 mod spool;
 

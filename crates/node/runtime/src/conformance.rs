@@ -77,7 +77,8 @@ macro_rules! conformance_suite {
                 the_nodes_device_files_cannot_be_changed, a_volume_at_dev_is_left_as_it_is;
             edits: hooks_run_in_order_and_reach_the_root, a_hook_that_fails_or_hangs_ends_the_start,
                 a_device_file_has_its_owner_and_a_mount_its_options;
-            options: a_container_and_its_commands_get_dockers_options, a_kept_layer_outlives_its_attempt;
+            options: a_container_and_its_commands_get_dockers_options,
+                a_container_may_open_as_many_files_as_the_agent, a_kept_layer_outlives_its_attempt;
             kernel: control_groups_are_read_only_and_show_the_limits, the_kernels_settings_are_read_only_or_hidden;
             profiles: a_seccomp_profile_of_the_node_holds, a_container_waits_for_its_seccomp_profile,
                 a_program_of_32_bits_runs_under_the_default_profile, apparmor_confines_unless_the_pod_says_otherwise,

@@ -57,6 +57,20 @@ pub fn below(directory: &Path) -> io::Result<Vec<PathBuf>> {
         .collect())
 }
 
+/// The upper directory of the overlay that is the root of a process.
+#[doc(hidden)]
+#[must_use]
+pub fn upper_directory(pid: i32) -> Option<PathBuf> {
+    let mounts = fs::read_to_string(format!("/proc/{pid}/mountinfo")).ok()?;
+    let root = mounts
+        .lines()
+        .find(|line| line.split(' ').nth(4) == Some("/"))?;
+    let upper = root
+        .split(',')
+        .find_map(|option| option.strip_prefix("upperdir="))?;
+    Some(PathBuf::from(upper.replace("\\040", " "))).filter(|path| path.is_absolute())
+}
+
 /// Each mount point, and whether it is shared (proc_pid_mountinfo(5)).
 fn listed() -> io::Result<Vec<(PathBuf, bool)>> {
     let read = |line: &str| {

@@ -18,6 +18,18 @@ pub fn within_node(name: &str, soft: u64, hard: u64) -> io::Result<PosixRlimit> 
     limit.hard(hard.min(most)).build().map_err(io::Error::other)
 }
 
+/// Adds this process's limit of open files, unless `limits` has one. A container of a daemon would
+/// otherwise inherit the daemon's, which is 1,024 with the unit of containerd 2.
+pub(crate) fn add_open_files(limits: &mut Vec<PosixRlimit>) {
+    let kind = PosixRlimitType::RlimitNofile;
+    if limits.iter().all(|it| it.typ() != kind)
+        && let Ok((soft, hard)) = getrlimit(resource(kind))
+    {
+        let limit = PosixRlimitBuilder::default().typ(kind).soft(soft);
+        limits.extend(limit.hard(hard).build().ok());
+    }
+}
+
 /// Raises this process's hard limits, so that [`set`] needs no privilege later. It lowers nothing:
 /// the steps before the program need files and memory of their own.
 ///

@@ -262,14 +262,9 @@ impl Services for Inner {
     }
 
     async fn writable_layer(&self, container: &Arc<Container>) -> Option<PathBuf> {
-        let mounts = tokio::fs::read_to_string(format!("/proc/{}/mountinfo", container.pid()?));
-        let mounts = mounts.await.ok()?;
-        let root = mounts
-            .lines()
-            .find(|line| line.split(' ').nth(4) == Some("/"))?;
-        let upper = root
-            .split(',')
-            .find_map(|option| option.strip_prefix("upperdir="))?;
-        Some(PathBuf::from(upper.replace("\\040", " "))).filter(|path| path.is_absolute())
+        let pid = container.pid()?;
+        let upper =
+            tokio::task::spawn_blocking(move || pontoon_runtime::mounts::upper_directory(pid));
+        upper.await.ok()?
     }
 }

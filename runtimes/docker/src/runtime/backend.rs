@@ -12,7 +12,7 @@ use pontoon_runtime::internal::{ExecOverrides, LoadedImages};
 use pontoon_runtime::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStatus, ExecSession,
     ExecSpec, Exit, ImageRequest, ImageStatus, ResourceLimits, RuntimeError, RuntimeVersion,
-    SandboxId, SandboxSpec, StartOptions, StoredImage, signals,
+    SandboxId, SandboxSpec, StartOptions, StoredImage, mounts, signals,
 };
 use std::io;
 use std::path::PathBuf;
@@ -166,7 +166,7 @@ impl Services for Inner {
     }
 
     async fn images(&self) -> Result<Vec<StoredImage>, RuntimeError> {
-        Ok(images::list(&self.daemon).await?)
+        self.images.list(images::list(&self.daemon).await?).await
     }
 
     async fn load_images(
@@ -242,8 +242,10 @@ impl Services for Inner {
     }
 
     async fn writable_layer(&self, container: &Arc<Container>) -> Option<PathBuf> {
-        let found = self.daemon.inspect(container.id.as_str()).await.ok()??;
-        found.graph_driver?.data.get("UpperDir").map(PathBuf::from)
+        // Docker itself names none with containerd's image store. The group proves the pid.
+        let pid = self.group(container).and(container.pid())?;
+        let upper = tokio::task::spawn_blocking(move || mounts::upper_directory(pid));
+        upper.await.ok()?
     }
 
     async fn resize(

@@ -5,8 +5,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use pontoon_runtime::conformance::case::{FifoReader, in_time, pid_of, tell_fifo};
 use pontoon_runtime::conformance::program::Program;
-use pontoon_runtime::conformance::{Case, Subject, sample};
+use pontoon_runtime::conformance::{Case, Subject, images, sample};
 use pontoon_runtime::{ContainerState, RuntimeError, RuntimeEvent, SandboxState};
+use std::collections::BTreeSet;
 use std::fs;
 use std::time::Duration;
 
@@ -158,4 +159,33 @@ async fn output_while_no_agent_runs_is_logged_once() {
         );
     }
     case.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_loaded_image_outlives_a_prune_and_its_removal_leaves_nothing() {
+    let mut case = case().await;
+    let runtime = case.runtime();
+    // An earlier case may have left them only in Docker.
+    images::load(&*runtime).await;
+    let variant = sample::Variant::new("pruned", serde_json::json!({"User": "7"}));
+    let (before, name) = (listed(&mut case), variant.load(&*runtime).await);
+    runtime.remove_image(&name).await.unwrap();
+    assert_eq!(listed(&mut case), before);
+
+    let loaded = async || runtime.loaded_images().unwrap().loaded().await.unwrap();
+    let images = loaded().await;
+    case.subject.engines().docker("image prune --all --force");
+    assert!(!listed(&mut case).contains("pontoon.invalid/loaded"));
+    assert_eq!(loaded().await, images);
+    case.run(&Program::Forever).await;
+    drop(runtime);
+    case.finish().await;
+}
+
+fn listed(case: &mut Case<DockerSubject>) -> String {
+    let listed = case
+        .subject
+        .engines()
+        .docker("images --format={{.Repository}}:{{.Tag}}");
+    Vec::from_iter(BTreeSet::from_iter(listed.lines())).join(" ")
 }

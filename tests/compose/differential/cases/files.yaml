@@ -91,7 +91,6 @@ services:
 x-test:
   files: {conf: "{{old|new}}"}
   inside: {text: cat /conf}
-  differs: {edit/starts of app: {row: copied files, pontoon: TERM start}}
 ---
 name: projects-share-a-folder
 services:

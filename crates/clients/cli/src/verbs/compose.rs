@@ -4,6 +4,7 @@
 //! that create nothing find a project's objects by their labels, and render no manifests.
 
 mod config;
+mod copies;
 mod cp;
 mod cutoff;
 mod down;
@@ -15,6 +16,7 @@ mod images;
 mod in_place;
 mod lifecycle;
 mod logs;
+mod ls;
 mod ps;
 mod run;
 mod scope;
@@ -36,6 +38,9 @@ pub(crate) struct ComposeOptions {
     /// Has no effect: the output is plain.
     #[arg(long = "ansi", alias = "progress", hide = true)]
     _style: Vec<String>,
+    /// Has no effect: it changes only the names of Docker's containers.
+    #[arg(long = "compatibility", hide = true)]
+    _compatibility: bool,
     /// Not supported.
     #[arg(long, hide = true)]
     dry_run: bool,
@@ -48,6 +53,8 @@ pub(crate) struct ComposeOptions {
 enum AnyCommand {
     #[command(flatten)]
     OfProject(ComposeCommand),
+    /// List projects.
+    Ls(ls::LsArgs),
     /// Print the version of this program.
     Version {
         /// Print only the number.
@@ -83,7 +90,7 @@ enum ComposeCommand {
     Start(lifecycle::StartArgs),
     /// Remove stopped services. Their volumes stay, unless you add --volumes.
     Rm(down::RmArgs),
-    /// Copy files and directories to or from a running service.
+    /// Copy files and directories to or from a service.
     Cp(cp::CpArgs),
     /// Print the merged files.
     Config(config::ConfigArgs),
@@ -98,6 +105,7 @@ impl ComposeOptions {
     ) -> Result<u8, CliError> {
         let command = match self.command {
             AnyCommand::OfProject(command) => command,
+            AnyCommand::Ls(args) => return Box::pin(args.run(session?, console)).await,
             AnyCommand::Version { short } => {
                 let prefix = if short { "" } else { "Pontoon version v" };
                 console.line(&format!("{prefix}{version}"))?;

@@ -6,6 +6,7 @@ mod pipe;
 use super::exec::ExecArgs;
 use crate::{console::Console, error::CliError, exit};
 use pontoon_client::{
+    internal::messages::ExecOverrides,
     messages::ExecStart,
     streams::{Exec, ExecStdout, Said},
 };
@@ -43,6 +44,7 @@ struct Remote<'a> {
 struct Container<'a> {
     session: &'a Session,
     start: ExecStart,
+    is_root: bool,
 }
 
 impl CpArgs {
@@ -51,13 +53,25 @@ impl CpArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        Box::pin(self.copy(session, console, false)).await
+    }
+
+    /// With `prefers_root`, as root unless the pod forbids that. Otherwise as the container's user.
+    pub(crate) async fn copy(
+        self,
+        session: &Session,
+        console: &mut Console,
+        prefers_root: bool,
+    ) -> Result<u8, CliError> {
         match (Remote::parse(&self.source), Remote::parse(&self.target)) {
             (Some(from), None) => {
-                let container = Box::pin(self.container(session, console, &from)).await?;
+                let container =
+                    Box::pin(self.container(session, console, &from, prefers_root)).await?;
                 Box::pin(container.download(console, from.path, &self.target)).await?;
             }
             (None, Some(to)) => {
-                let container = Box::pin(self.container(session, console, &to)).await?;
+                let container =
+                    Box::pin(self.container(session, console, &to, prefers_root)).await?;
                 Box::pin(container.upload(console, &self.source, to.path)).await?;
             }
             _ => {
@@ -75,6 +89,7 @@ impl CpArgs {
         session: &'s Session,
         console: &mut Console,
         remote: &Remote<'_>,
+        prefers_root: bool,
     ) -> Result<Container<'s>, CliError> {
         if remote.path.is_empty() {
             return Err(CliError::usage(format!(
@@ -95,7 +110,13 @@ impl CpArgs {
             command: Vec::new(),
         };
         let start = args.start_in(&pod.value, console)?;
-        Ok(Container { session, start })
+        let mut container = Container {
+            session,
+            start,
+            is_root: prefers_root,
+        };
+        container.is_root = prefers_root && container.is_directory(console, "/").await.is_ok();
+        Ok(container)
     }
 }
 
@@ -186,6 +207,13 @@ impl Container<'_> {
             stdin,
             ..self.start.clone()
         };
+        if self.is_root {
+            let root = ExecOverrides {
+                user: "0:0".to_owned(),
+                ..ExecOverrides::default()
+            };
+            return Ok(Box::pin(self.session.client.exec_with(start, root)).await?);
+        }
         Ok(Box::pin(self.session.client.exec(start)).await?)
     }
 }

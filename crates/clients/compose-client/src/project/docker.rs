@@ -1,12 +1,14 @@
-//! Builds the images of a project with Docker's command, and loads them on the nodes.
+//! Builds and finds the images of a project with Docker's command, and loads them on the nodes.
 
 use super::refused;
 use crate::{
     error::ComposeError,
     frontend::{Frontend, ImageSource},
+    limits::TAG_ANSWER,
 };
 use pontoon_compose::Build;
 use pontoon_operations::internal::Session;
+use serde::Deserialize;
 use std::{collections::BTreeMap, io, path::Path, process::Stdio};
 use tokio::process::Command;
 
@@ -43,7 +45,7 @@ pub(super) async fn build_all(
                     .says(format!("the build of {} failed: {error}", build.service)),
             )
         };
-        let scratch = tempfile::tempdir().map_err(failed)?;
+        let scratch = scratch().map_err(failed)?;
         let file = scratch.path().join("image.tar");
         let name = archive(build, &file).await.map_err(failed)?;
         if !frontend
@@ -72,58 +74,129 @@ async fn archive(build: &Build, file: &Path) -> io::Result<String> {
         tokio::fs::write(&path, text).await?;
         command.arg("--file").arg(path);
     }
-    // Without even a context, the last build is used again.
+    // Without even a context, the image that the tag names is used.
     if !build.arguments.is_empty() {
         run(command.args(&build.arguments)).await?;
     }
-    let (id, name) = identify(build).await?;
-    // Docker refuses a digest as a tag.
-    if let Some(image) = build.image.as_deref().filter(|it| !it.contains('@'))
-        && !build.arguments.is_empty()
-    {
-        run(&mut docker(&["tag", "--", &id, image])).await?;
+    let source = if build.arguments.is_empty() {
+        tag_of(build)
+    } else {
+        &build.repository
+    };
+    let image = find(source).await;
+    let image = image.ok_or_else(|| io::Error::other(format!("Docker does not have {source}")))?;
+    if source != tag_of(build) {
+        tag(&image.id, tag_of(build)).await?;
     }
-    save(id, name, file).await
+    save_as(&image, &build.repository, file).await
 }
 
-/// The name that nodes would have for the image of this machine's last build.
-pub(super) async fn last_built(build: &Build) -> Option<String> {
-    // Docker would print an error for a missing image.
-    if !has_image(&build.repository).await {
-        return None;
+/// An image of this machine's Docker.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+pub(super) struct LocalImage {
+    pub id: String,
+    pub created: Option<jiff::Timestamp>,
+    repo_tags: Option<Vec<String>>,
+    repo_digests: Option<Vec<String>>,
+    config: Option<ImageSettings>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ImageSettings {
+    env: Option<Vec<String>>,
+}
+
+impl LocalImage {
+    /// The tag of its copy on the nodes.
+    fn version(&self) -> String {
+        format!(":{:.16}", self.id.trim_start_matches("sha256:"))
     }
-    identify(build).await.ok().map(|it| it.1)
+
+    /// Whether the nodes have it under this built name.
+    pub fn is_named(&self, built: &str) -> bool {
+        built.ends_with(&self.version())
+    }
+
+    pub fn tags(&self) -> &[String] {
+        self.repo_tags.as_deref().unwrap_or_default()
+    }
+
+    /// Each as `NAME=VALUE`.
+    pub fn variables(&self) -> &[String] {
+        let variables = self.config.as_ref().and_then(|it| it.env.as_deref());
+        variables.unwrap_or_default()
+    }
+
+    /// Its digests in the repository of `name`. With containerd's image store, each image has its id
+    /// as one, also if no registry has seen it.
+    pub fn digests(&self, name: &str) -> impl Iterator<Item = &str> {
+        let all = self.repo_digests.iter().flatten();
+        let all = all.filter_map(|it| it.split_once('@'));
+        all.filter(move |it| short(it.0) == short(repository(name)))
+            .map(|it| it.1)
+    }
 }
 
-pub(super) async fn has_image(name: &str) -> bool {
-    let mut listing = docker(&["images", "--quiet", "--", name]);
-    let ids = run(listing.stderr(Stdio::null())).await;
-    ids.is_ok_and(|it| !it.is_empty())
+/// A name without its tag.
+pub(super) fn repository(name: &str) -> &str {
+    let tagged = name.rsplit_once(':').filter(|it| !it.1.contains('/'));
+    tagged.map_or(name, |it| it.0)
 }
 
-/// The id of the last build, and its name.
-async fn identify(build: &Build) -> io::Result<(String, String)> {
-    let id = run(&mut docker(&[
-        "image",
-        "inspect",
-        "--format={{.Id}}",
-        &build.repository,
-    ]))
-    .await?;
-    let name = format!(
-        "{}:{:.16}",
-        build.repository,
-        id.trim_start_matches("sha256:")
-    );
-    Ok((id, name))
+fn short(repository: &str) -> &str {
+    let name = repository.trim_start_matches("docker.io/");
+    name.trim_start_matches("library/")
 }
 
-async fn save(id: String, name: String, file: &Path) -> io::Result<String> {
-    run(&mut docker(&["tag", &id, &name])).await?;
-    run(docker(&["save", &name, "--output"]).arg(file)).await?;
+/// The tag that names a service's image in Docker. Docker refuses a digest as a tag.
+pub(super) fn tag_of(build: &Build) -> &str {
+    let image = build.image.as_deref().filter(|it| !it.contains('@'));
+    image.unwrap_or(&build.repository)
+}
+
+/// `None` also if there is no Docker.
+pub(super) async fn find(name: &str) -> Option<LocalImage> {
+    let mut command = docker(&["image", "inspect", "--", name]);
+    let answer = tokio::time::timeout(TAG_ANSWER, run(command.stderr(Stdio::null())));
+    serde_json::from_str::<Vec<LocalImage>>(&answer.await.ok()?.ok()?)
+        .ok()?
+        .pop()
+}
+
+pub(super) async fn tag(id: &str, name: &str) -> io::Result<()> {
+    run(&mut docker(&["tag", "--", id, name])).await.map(drop)
+}
+
+/// Writes an image to `file` under a name in `repository`, and gives that name.
+pub(super) async fn save_as(
+    image: &LocalImage,
+    repository: &str,
+    file: &Path,
+) -> io::Result<String> {
+    let name = format!("{repository}{}", image.version());
+    tag(&image.id, &name).await?;
+    save(&name, file).await?;
     // With this tag, `docker image prune` would keep every version.
     run(&mut docker(&["image", "rm", &name])).await?;
     Ok(name)
+}
+
+/// A Docker from a snap has its own /tmp, so it is not told the file's path.
+pub(super) async fn save(name: &str, file: &Path) -> io::Result<()> {
+    let mut command = docker(&["save", "--", name]);
+    run(command.stdout(std::fs::File::create(file)?))
+        .await
+        .map(drop)
+}
+
+/// A directory for an archive. /tmp may be memory.
+pub(super) fn scratch() -> io::Result<tempfile::TempDir> {
+    match std::env::var_os("TMPDIR") {
+        Some(_) => tempfile::tempdir(),
+        None => tempfile::tempdir_in("/var/tmp").or_else(|_| tempfile::tempdir()),
+    }
 }
 
 fn docker(words: &[&str]) -> Command {

@@ -1,7 +1,8 @@
 //! Asks the cluster for the images of a project. A service keeps what is known of its image until an
 //! answer replaces that, so an outage changes no pod.
 
-use super::{Here, Project, docker, refused};
+use super::docker::{self, LocalImage};
+use super::{Here, Project, refused};
 use crate::{error::ComposeError, frontend::Frontend, limits};
 use futures::{StreamExt as _, stream};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
@@ -9,12 +10,13 @@ use pontoon_client::ClientError;
 use pontoon_client::internal::inspect_image;
 use pontoon_client::internal::messages::{ImageQuery, InspectedImage, RegistryUse};
 use pontoon_compose::internal::{
-    ImageConfig, ImageUse, image_uses, recall_images, recorded_images, unchecked_services,
+    ImageConfig, ImageUse, image_uses, recall_images, recorded_images, service_of, stop_patch,
+    unchecked_services,
 };
 use pontoon_compose::{PROJECT_LABEL, Remark};
 use pontoon_operations::internal::Session;
 use pontoon_types::internal::suggest;
-use serde::Deserialize as _;
+use serde::Deserialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -188,18 +190,19 @@ impl Project {
 
     /// The services with `build` whose `image` is not to be pulled. `up` prefers Docker's last build.
     async fn built_only(&self, ignores_buildable: bool) -> BTreeSet<String> {
-        let (model, graph) = (self.model.json(), self.graph());
-        let mut services = BTreeSet::new();
+        let (graph, mut services) = (self.graph(), BTreeSet::new());
         for build in &self.manifests.builds {
-            let must_build = model["services"][graph.key(&build.service)]["pull_policy"] == "build";
-            if ignores_buildable || must_build || docker::has_image(&build.repository).await {
+            let policy = self.model.setting(graph.key(&build.service), "pull_policy");
+            let is_built = async || docker::find(&build.repository).await.is_some();
+            if ignores_buildable || policy == Some("build") || is_built().await {
                 services.insert(build.service.clone());
             }
         }
         services
     }
 
-    /// Lets a later pull replace this image, if it is a loaded one. It comes after [`Project::build`].
+    /// Lets a later pull replace this image, if it is a loaded one and its registry has Docker's. It
+    /// comes after [`Project::build`].
     pub(super) async fn mark_stand_in(
         &self,
         session: &Session,
@@ -212,33 +215,96 @@ impl Project {
                     .known(service, image)
                     .is_some_and(|it| !it.reference.contains('@'))
         });
-        if let Some(Lookup { mut query, .. }) = self.lookups(uses, |_| RegistryUse::Never).pop() {
+        if let Some(Lookup {
+            mut query,
+            services,
+        }) = self.lookups(uses, |_| RegistryUse::Never).pop()
+            && let Some(local) = docker::find(name).await
+            && (local.digests(name).any(|it| it != local.id)
+                || Box::pin(self.is_in_registry(session, &services[0].0, name, &local)).await)
+        {
             query.marks_stand_in = true;
             Box::pin(inspect_image(&session.client, query)).await?;
         }
         Ok(())
     }
 
-    /// Whether a node or a registry has the `image` of a service that could also be built.
+    /// Whether a node or a registry has the `image` of a service that could also be built. `local` is
+    /// what Docker has under that tag.
     pub(super) async fn find_image(
         &mut self,
         session: &Session,
         service: &str,
+        local: Option<&LocalImage>,
     ) -> Result<bool, ComposeError> {
-        let mut uses = image_uses(&self.manifests);
+        let mut uses = self.uses(session)?;
         uses.retain(|it| it.0 == service);
         let Some(image) = uses.first().map(|it| it.1.clone()) else {
             return Ok(false);
         };
-        // A registry may have a stranger's image under the name of one that Docker has built.
-        let is_new = self.known(service, &image).is_none();
-        if is_new && docker::has_image(&image.name).await {
+        if let Some(local) = local
+            && Box::pin(self.is_own(session, service, &image, local)).await
+        {
             return Ok(false);
         }
         let lookups = self.lookups(uses, |it| self.image_lookup.registry(it));
         self.look_up(session, lookups, &mut BTreeSet::new()).await?;
         self.unread_images.remove(service);
         Ok(self.known(service, &image).is_some())
+    }
+
+    /// What a node says of any name, with the logins and nodes of a service.
+    pub(super) async fn ask_for(
+        &self,
+        session: &Session,
+        service: &str,
+        name: &str,
+        registry: RegistryUse,
+    ) -> Option<InspectedImage> {
+        let mut uses = image_uses(&self.manifests);
+        uses.retain(|it| it.0 == service);
+        let mut template = PodTemplateSpec::deserialize(&uses.first()?.2).ok()?;
+        template.spec.as_mut()?.containers.first_mut()?.image = Some(name.to_owned());
+        let mut query = self.lookups(uses, |_| registry).pop()?.query;
+        query.template = serde_json::to_vec(&template).ok()?.into();
+        query.current.clear();
+        Box::pin(inspect_image(&session.client, query)).await.ok()
+    }
+
+    /// Refuses if one of these services would get pods whose image cannot be had. It comes after
+    /// [`Project::build`].
+    pub fn need_images(
+        &self,
+        frontend: &mut dyn Frontend,
+        services: &BTreeSet<String>,
+    ) -> Result<(), ComposeError> {
+        let deployed = BTreeSet::from_iter(self.running.iter().filter_map(service_and_image));
+        let wanted = self.objects().iter().map(|it| &it.0);
+        let wanted = wanted.filter(|it| stop_patch(it).is_some());
+        let wanted = BTreeSet::from_iter(wanted.filter_map(service_and_image).map(|it| it.0));
+        let mut failures = Vec::new();
+        for (service, image, _) in image_uses(&self.manifests) {
+            let why = self.missing_images.get(&service);
+            let Some(why) = why
+                .filter(|_| services.contains(&service) && self.known(&service, &image).is_none())
+            else {
+                continue;
+            };
+            let name = &image.name;
+            if wanted.contains(&service) && !deployed.contains(&(service.clone(), name.clone())) {
+                failures.push(
+                    image
+                        .at
+                        .says(format!("{service} cannot get the image {name}: {why}")),
+                );
+            } else {
+                frontend.note(&format!("Warning: {}", image.at.says(unknown(name, why))));
+            }
+        }
+        if failures.is_empty() {
+            return Ok(());
+        }
+        Err(ComposeError::NoImages { failures })
     }
 
     fn uses(&self, session: &Session) -> Result<Vec<Use>, ComposeError> {
@@ -251,7 +317,7 @@ impl Project {
         Ok(image_uses(&rendered.map_err(refused)?))
     }
 
-    fn known(&self, service: &str, image: &ImageUse) -> Option<&ImageConfig> {
+    pub(super) fn known(&self, service: &str, image: &ImageUse) -> Option<&ImageConfig> {
         self.target
             .image_configs
             .get(service)
@@ -354,10 +420,11 @@ impl Project {
                     return Err(refused(image.at.says(format!(
                         "the image {name} is unknown, so a restart of {service} could lose the data of its VOLUME; apply again when this is fixed: {why}"
                     ))));
+                } else if self.demands_images && !is_older_server(error) {
+                    self.missing_images.entry(service).or_insert(why);
+                    continue;
                 } else {
-                    format!(
-                        "the image {name} is unknown, so its VOLUME, HEALTHCHECK and EXPOSE do not count; apply again when this is fixed: {why}"
-                    )
+                    unknown(name, &why)
                 };
                 if self.unread_images.insert(service) {
                     warnings.insert(image.at.says(message));
@@ -403,8 +470,31 @@ async fn ask(session: &Session, mut query: ImageQuery, silence: Arc<Silence>) ->
     Outcome { image, error }
 }
 
+fn unknown(name: &str, why: &str) -> String {
+    format!(
+        "the image {name} is unknown, so its VOLUME, HEALTHCHECK and EXPOSE do not count; apply again when this is fixed: {why}"
+    )
+}
+
+/// `None` for an object that is no workload.
+fn service_and_image(object: &Value) -> Option<(String, String)> {
+    #[derive(Deserialize)]
+    struct Workload {
+        spec: Spec,
+    }
+    #[derive(Deserialize)]
+    struct Spec {
+        template: PodTemplateSpec,
+    }
+    let pod = Workload::deserialize(object).ok()?.spec.template.spec?;
+    Some((
+        service_of(object)?.to_owned(),
+        pod.containers.into_iter().next()?.image?,
+    ))
+}
+
 /// Empty for the default registry.
-fn registry_of(name: &str) -> &str {
+pub(super) fn registry_of(name: &str) -> &str {
     let first = name.split_once('/').map(|it| it.0);
     first
         .filter(|it| it.contains(['.', ':']) || *it == "localhost")

@@ -7,6 +7,7 @@
 
 mod claims;
 mod conflicts;
+mod differences;
 mod engine;
 mod images;
 mod limits;
@@ -36,6 +37,8 @@ pub struct MoveInOptions {
     pub take_over: bool,
     /// Conflicts are only warnings.
     pub ignore_conflicts: bool,
+    /// What a take-over builds. Unless that is all, a container's image is used as it is.
+    pub builds: super::tags::BuildPolicy,
 }
 
 /// A project, beside what Docker and the cluster have of it.
@@ -59,12 +62,13 @@ impl Project {
         flags: MoveInOptions,
     ) -> Result<(), ComposeError> {
         let survey = Box::pin(self.survey(session, frontend, flags)).await?;
-        let (mut conflicts, mut preview) = (Vec::new(), Vec::new());
+        let (mut conflicts, preview);
         if flags.take_over {
-            preview = survey.plan()?.lines();
+            let plan = survey.plan()?;
+            (preview, conflicts) = (plan.lines(), plan.differences());
         } else {
             survey.refuse_partial_copies()?;
-            conflicts = survey.left_in_docker();
+            (preview, conflicts) = (Vec::new(), survey.left_in_docker());
         }
         if survey.node.is_some() {
             let mut processes = Processes::read(&survey.footprint);
@@ -125,6 +129,9 @@ impl Project {
                     }
                 }
             }
+        }
+        if flags.take_over {
+            Box::pin(engine.read_images(&footprint.project)).await;
         }
         Ok(Survey {
             footprint,

@@ -1,6 +1,6 @@
 //! A project as `pontoon compose` reads it: it finds the files, and works on some of the services.
 
-use super::{Here, ImageLookup, Project, ProjectOptions, docker, load, read, refused};
+use super::{Here, ImageLookup, Project, ProjectOptions, load, read, refused, registry_auth};
 use crate::{error::ComposeError, frontend::Frontend};
 use pontoon_compose::internal::{
     CommandChoices, OneOff, OneOffObjects, OwnVolumes, Rerun, ServiceGraph, find_files, is_unused,
@@ -119,6 +119,17 @@ impl Sources {
         model
     }
 
+    /// Lets the pods of the project's namespace pull with Docker's logins for its images.
+    pub async fn pass_on_logins(
+        &self,
+        session: &Session,
+        frontend: &mut dyn Frontend,
+    ) -> Result<(), ComposeError> {
+        self.need_files()?;
+        let model = load(session, &self.files, &self.args, &mut BTreeSet::new())?;
+        Box::pin(registry_auth::pass_on(session, frontend, &model)).await
+    }
+
     /// Reads the project, and what the cluster has of it.
     pub async fn project(
         &self,
@@ -131,6 +142,8 @@ impl Sources {
         let args = ProjectOptions {
             images,
             rerun,
+            // Only `up` and `run` start all again.
+            demands_images: rerun == Rerun::All,
             ..self.args.clone()
         };
         Box::pin(read(session, frontend, &self.files, &args)).await
@@ -192,12 +205,11 @@ impl Project {
 
     /// Lets the next build make only the images of these services, with more flags for Docker.
     pub fn choose_builds(&mut self, services: &BTreeSet<String>, flags: &[String]) {
-        let model = self.model.json();
         let graph = self.graph();
         let images = BTreeSet::from_iter(
             services
                 .iter()
-                .filter_map(|it| model["services"][graph.key(it)]["image"].as_str()),
+                .filter_map(|it| self.model.setting(graph.key(it), "image")),
         );
         let builds = &mut self.manifests.builds;
         builds.retain(|it| {
@@ -207,45 +219,6 @@ impl Project {
         for build in builds {
             build.arguments = [flags, build.arguments.as_slice()].concat();
         }
-    }
-
-    /// Lets the next build make only what is missing, or nothing.
-    pub async fn reuse_builds(
-        &mut self,
-        session: &Session,
-        may_build: bool,
-    ) -> Result<(), ComposeError> {
-        let (model, graph) = (self.model.json(), self.graph());
-        let builds = std::mem::take(&mut self.manifests.builds);
-        let running = builds
-            .iter()
-            .filter(|it| self.target.images.contains_key(&it.service));
-        let built: BTreeSet<String> = running.filter_map(|it| it.image.clone()).collect();
-        for mut build in builds {
-            let policy = &model["services"][graph.key(&build.service)]["pull_policy"];
-            let local = docker::last_built(&build).await;
-            let may_pull = policy != "build"
-                && local.is_none()
-                && build.image.as_ref().is_some_and(|it| !built.contains(it));
-            if may_build && may_pull && Box::pin(self.find_image(session, &build.service)).await? {
-                continue;
-            }
-            match (self.target.images.get(&build.service), local) {
-                _ if may_build && policy == "build" => {}
-                (Some(running), local) if local.as_ref().is_none_or(|it| it == running) => continue,
-                // Docker's image may be older than one that another machine has applied.
-                (Some(_), _) | (None, None) if may_build => {}
-                (_, Some(_)) => build.arguments.clear(),
-                (_, None) if build.image.is_some() => continue,
-                (_, None) => {
-                    let message =
-                        format!("{} is not built yet; leave out --no-build", build.service);
-                    return Err(refused(build.at.says(message)));
-                }
-            }
-            self.manifests.builds.push(build);
-        }
-        Ok(())
     }
 
     /// The objects of a run. It changes the model, so the project must not be rendered again.

@@ -21,6 +21,30 @@ struct Service {
     restarts_with: BTreeSet<String>,
 }
 
+impl Model {
+    /// The `image` of each active service that has one.
+    #[doc(hidden)]
+    pub fn images(&self) -> impl Iterator<Item = &str> {
+        let services = self.root.entries("services");
+        services.filter_map(|it| it.1.get("image")?.scalar())
+    }
+
+    /// Whether the service with this name in the file has `build`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_built(&self, service: &str) -> bool {
+        let service = self.root.member("services", service);
+        service.is_some_and(|it| it.get("build").is_some())
+    }
+
+    /// A key with a single value, such as `pull_policy`, of the service with this name in the file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn setting(&self, service: &str, key: &str) -> Option<&str> {
+        self.root.member("services", service)?.get(key)?.scalar()
+    }
+}
+
 impl ServiceGraph {
     /// Those of the files, also of inactive profiles.
     #[must_use]

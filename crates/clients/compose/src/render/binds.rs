@@ -49,13 +49,17 @@ impl<'a> Renderer<'a> {
         }
         let is_file = matches!(entry, Some(Entry::File | Entry::Program));
         let is_written = |it: &Path| self.index.written_binds.contains(it);
-        // A copy leaves the pod free to move. A file that is too large for one is mounted.
+        let (name, stored) = (self.volume_name(path), &self.target.stored.services);
+        let is_copied = stored
+            .get(&draft.name)
+            .is_some_and(|it| it.copies.contains(&name));
+        // A service keeps the copy that it has, so that an apply from its node restarts nothing.
         if is_ours
             && is_file
+            && (is_copied || self.target.forbids_host_paths)
             && !path.ancestors().any(is_written)
             && let Ok(files) = self.gather(node, path)
         {
-            let name = self.volume_name(path);
             return self.copy(draft, node, &name, &name, files);
         }
         if is_ours {
@@ -78,7 +82,7 @@ impl<'a> Renderer<'a> {
         // People leave `:ro` away from configuration, which must not keep replicas from rolling.
         let mut counted = mount;
         counted.is_read_only |= is_file && draft.has_several_replicas();
-        let volume = self.host_path(draft, counted, &self.volume_name(path), source, kind)?;
+        let volume = self.host_path(draft, counted, &name, source, kind)?;
         let mut annotations = draft.service.entries("annotations");
         let has_chosen = annotations.any(|(key, _)| key == INCLUDE);
         if !is_file && !mount.is_read_only && !is_system(source) && !has_chosen {

@@ -5,16 +5,24 @@ use crate::Entry;
 use crate::limits::SEARCHED_ENTRIES;
 use crate::node::{Content, Node};
 use std::collections::VecDeque;
-use std::path::Path;
+use std::{net::Ipv4Addr, path::Path};
 
 const ADDRESS: &str = "172.17.0.1";
 const FAULT: &str = "is the address of Docker's bridge, which a node without Docker lacks";
 const USE_NAME: &str =
     "use host.docker.internal, with extra_hosts: [host.docker.internal:host-gateway]";
+const RANGE: &str = "this names addresses of Docker's networks, which pods do not have; add the cluster's pod network";
 
 fn has_address(text: &str) -> bool {
     text.split(|it: char| !it.is_ascii_digit() && it != '.')
         .any(|it| it.trim_matches('.') == ADDRESS)
+}
+
+/// Whether the text has a network within 172.16.0.0/12, as a list of trusted proxies does.
+fn has_range(text: &str) -> bool {
+    let words = text.split(|it: char| !it.is_ascii_digit() && !matches!(it, '.' | '/'));
+    let mut addresses = words.filter_map(|it| it.split_once('/')?.0.parse::<Ipv4Addr>().ok());
+    !text.contains("10.0.0.0/8") && addresses.any(|it| matches!(it.octets(), [172, 16..=31, ..]))
 }
 
 /// Other files of a mount may be large data.
@@ -47,6 +55,7 @@ impl Renderer<'_> {
             Content::Text(text) if has_address(text) => {
                 self.warn(value, format!("{ADDRESS} {FAULT}; {advice}"));
             }
+            Content::Text(text) if has_range(text) => self.warn(value, RANGE),
             Content::List(items) => {
                 for item in items {
                     self.find_bridge_in_value(item, advice);
@@ -86,7 +95,7 @@ impl Renderer<'_> {
                     left -= names.len();
                     paths.extend(names.iter().map(|it| path.join(it)));
                 }
-                Ok(Entry::File | Entry::Program) if is_configuration(&path) => {
+                Ok(Entry::File | Entry::Program) if path == root || is_configuration(&path) => {
                     let bytes = self.machine.bytes(&path).unwrap_or_default();
                     let name = path.strip_prefix(root).unwrap_or(&path);
                     self.find_bridge_in_file(from, &name.to_string_lossy(), &bytes);

@@ -3,7 +3,8 @@
 use super::{Draft, Renderer};
 use crate::image::{IMAGE, IMAGE_UNKNOWN, ImageUse};
 use crate::node::{Node, Place, Result};
-use crate::{machine::join, running::BUILT, units::label};
+use crate::running::{BUILT, LOCAL, built_repository};
+use crate::{machine::join, units::label};
 use serde_json::json;
 use std::path::Path;
 
@@ -35,7 +36,7 @@ impl Renderer<'_> {
         };
         let mut builder = None;
         if let Some(build) = service.get("build") {
-            let repository = format!("{BUILT}{}/{}", self.model.name, draft.name);
+            let repository = built_repository(self.model, &draft.name);
             if written.is_empty() {
                 image = format!("{repository}:unbuilt");
             }
@@ -62,7 +63,13 @@ impl Renderer<'_> {
                 .need("image")?
                 .refuse(format!("{image:?} is not the name of an image"));
         }
-        let built = builder.and_then(|it| self.target.images.get(&label(it)));
+        let (built, prefix) = match builder {
+            Some(key) => (self.target.images.get(&label(key)), ""),
+            None => (self.target.local_images.get(written), LOCAL),
+        };
+        draft.tag = built
+            .filter(|_| !written.is_empty())
+            .map(|_| format!("{prefix}{written}"));
         let image = built.unwrap_or(&image);
         let policy = match service.word("pull_policy")? {
             _ if image.starts_with(BUILT) => "Never",

@@ -1,7 +1,8 @@
 //! The PVC of a volume. One that exists keeps its class and does not shrink.
 
 use super::Renderer;
-use crate::footprint::docker_name;
+use crate::footprint::{docker_name, docker_volume_name};
+use crate::named_volumes::{NamedVolume, VOLUME_NAME};
 use crate::node::{Node, Result};
 use crate::object::annotate;
 use crate::stored::StoredClaim;
@@ -41,6 +42,49 @@ impl Renderer<'_> {
         Ok(earlier)
     }
 
+    /// `usual`, unless the volume names one that the project made under its key.
+    pub(super) fn external_claim(
+        &mut self,
+        key: &str,
+        volume: &Node,
+        usual: String,
+    ) -> Result<String> {
+        let (written, claims) = (
+            docker_volume_name(self.model, key, volume)?,
+            &self.target.claims,
+        );
+        let own = written.strip_prefix(&format!("{}_", docker_name(self.model)));
+        let own = own
+            .map(label)
+            .filter(|it| claims.contains(it) && !claims.contains(&usual));
+        let name = own.unwrap_or(usual);
+        self.note_named(&name, &written, volume, true);
+        Ok(name)
+    }
+
+    pub(super) fn note_named(&mut self, claim: &str, name: &str, from: &Node, is_external: bool) {
+        if !self.target.claims.contains(claim) {
+            let (name, at) = (name.to_owned(), from.at.clone());
+            let volume = NamedVolume {
+                name,
+                at,
+                is_external,
+            };
+            self.out.named_volumes.insert(claim.to_owned(), volume);
+        }
+    }
+
+    /// As [`Self::add_claim`], for a volume of the top-level section.
+    pub(super) fn add_named_claim(
+        &mut self,
+        key: &str,
+        volume: &Node,
+        name: &str,
+    ) -> Result<Option<String>> {
+        let written = docker_volume_name(self.model, key, volume)?;
+        self.add_claim_as(volume, name, Some(&written))
+    }
+
     fn class_refusal(
         &self,
         name: &str,
@@ -67,6 +111,15 @@ impl Renderer<'_> {
 
     /// Gives the size that the node puts on a plain directory when no pod uses it.
     pub(super) fn add_claim(&mut self, volume: &Node, name: &str) -> Result<Option<String>> {
+        self.add_claim_as(volume, name, None)
+    }
+
+    fn add_claim_as(
+        &mut self,
+        volume: &Node,
+        name: &str,
+        in_docker: Option<&str>,
+    ) -> Result<Option<String>> {
         let limit = volume.get("x-pontoon.size").map(size).transpose()?;
         if limit
             .as_deref()
@@ -125,6 +178,9 @@ impl Renderer<'_> {
         }
         if let Some(size) = &enforced {
             annotate(&mut claim, ENFORCED_SIZE, size);
+        }
+        if let Some(name) = in_docker {
+            annotate(&mut claim, VOLUME_NAME, name);
         }
         self.add(volume, "PersistentVolumeClaim", name, claim)?;
         Ok(enforced)

@@ -89,7 +89,7 @@ impl Renderer<'_> {
     }
 
     /// Any node may reach a volume of another class.
-    fn has_local_class(&self, claim: &str) -> bool {
+    pub(super) fn has_local_class(&self, claim: &str) -> bool {
         matches!(
             self.class(claim),
             Some("" | "pontoon-local" | super::claims::DIRECTORY_CLASS)

@@ -153,13 +153,26 @@ impl<'a> Renderer<'a> {
         draft.labels[format!("{NETWORK_PREFIX}{own}")] = json!(self.model.name);
         peers.push(members(&own, &self.model.name));
         let mut names = vec![own];
-        // Others join it as `PROJECT_KEY`. With a given namespace, a project's name is not unique.
-        if self.target.namespace.is_none() {
+        // Others join it as `PROJECT_KEY`. In another namespace, a project's name is not unique.
+        if !self.is_guest {
             let written = format!("{}_{key}", self.model.docker_name);
-            names.push(join_shared(draft, &written, network)?);
+            let name = join_shared(draft, &written, network)?;
+            if self.stays_in_namespace(draft, &name) {
+                draft.labels[format!("{NETWORK_PREFIX}{name}")] = json!(THIS_NAMESPACE);
+            }
+            names.push(name);
             peers.push(shared_members(&written, ALL_PROJECTS));
         }
         Ok(names)
+    }
+
+    /// Admission would confine the network of an account with rights in one namespace. A service keeps
+    /// that, so that it does not restart when that account and an administrator take turns.
+    fn stays_in_namespace(&self, draft: &Draft<'_>, network: &str) -> bool {
+        let stored = self.target.stored.services.get(&draft.name);
+        let scope = stored.and_then(|it| it.networks.get(network));
+        !self.target.shares_networks
+            && scope.map_or(self.target.omits_namespace, |it| it == THIS_NAMESPACE)
     }
 }
 

@@ -52,6 +52,14 @@ impl<'a> Renderer<'a> {
         let (mounts, mut filled) = (self.mounts(draft)?, BTreeSet::new());
         for (target, &mount) in &mounts {
             let (node, source) = (mount.node, mount.node.word("source")?);
+            if let Some(option) = node.get("x-unknown").and_then(Node::scalar) {
+                let access = if mount.is_read_only {
+                    "read-only"
+                } else {
+                    "writable"
+                };
+                self.warn(node, format!("{option:?} is not an option of a volume, and is ignored: {target} is {access}"));
+            }
             let (volume, sub_path) = match node.need("type")?.text()? {
                 "bind" if self.omits_docker_socket(draft, node) => continue,
                 "bind" => self.bind(draft, mount)?,
@@ -147,6 +155,7 @@ impl<'a> Renderer<'a> {
         }
         let volume = self.used("volumes", key, node)?;
         if let Some(name) = external(key, volume)? {
+            let name = self.external_claim(key, volume, name)?;
             return Ok(mount.claim(draft, &name));
         }
         if !matches!(volume.word("driver")?, "" | "local") {
@@ -164,13 +173,10 @@ impl<'a> Renderer<'a> {
         if volume.get("x-pontoon").is_none() && !self.target.claims.contains(&name) {
             self.warn(self.model.root.need("volumes")?, "a volume without a size cannot be frozen for backups; give that of a database x-pontoon: {size: 10g}");
         }
-        if let Some(given) = volume
-            .get("name")
-            .filter(|_| !self.target.claims.contains(&name))
-        {
-            self.warn(given, format!("the volume {name} is new, and belongs to the namespace {0}; another project shares it only with -n {0} and external: true", self.namespace));
+        if let Some(given) = volume.get("name") {
+            self.note_named(&name, given.text()?, given, false);
         }
-        if let Some(size) = self.add_claim(volume, &name)? {
+        if let Some(size) = self.add_named_claim(key, volume, &name)? {
             // The node needs all pods of the volume to stop.
             draft.inputs += &size;
         }

@@ -129,6 +129,7 @@ impl<'a> Renderer<'a> {
         if kind == "Deployment" && replicas > 1 && draft.writes.is_empty() {
             annotations.insert(SPARES, "true".to_owned());
         }
+        annotations.extend(draft.tag.take().map(|it| (crate::running::TAG, it)));
         draft.annotations[SERVICE_VARIABLES] = json!("false");
         if kind != "Job" {
             draft.annotations[RESTART] = json!(restart.to_string());

@@ -120,7 +120,7 @@ impl Renderer<'_> {
                     let mut term = other_writers(key, namesakes, &[own]);
                     term.namespace_selector = Some(LabelSelector::default());
                     avoid(draft, term);
-                } else if self.target.namespace.is_some() {
+                } else if self.is_guest {
                     avoid(draft, other_writers(key, namesakes, &[own]));
                 }
                 draft.labels[key] = json!(own);

@@ -1,6 +1,6 @@
 //! Volumes of images, shared data, owners and sizes.
 
-use super::{Files, all, list, model_of, template, text};
+use super::{Files, all, file_with, list, model_of, template, text, with_stored};
 use crate::internal::{FileAccess, ImageConfig, StoredProject};
 use crate::stored::IMAGE_VOLUMES;
 use crate::{Entry, Machine, Manifests, Remark, Target, render};
@@ -184,7 +184,6 @@ fn data_in_an_outer_volume_is_not_hidden() {
 #[test]
 fn a_copy_has_the_owner_and_mode_of_its_file() {
     for (keys, owner, mode) in [
-        ("volumes: ['./key:/key:ro']", "999:998", 0o600),
         ("secrets: [k]", "999:998", 0o600),
         ("secrets: [{source: k, uid: 5, mode: 0400}]", "5:998", 0o400),
     ] {
@@ -259,4 +258,44 @@ fn a_volume_binds_a_path_that_counts_from_the_project() {
     for options in ["o: bind, device: ''", "type: nfs, device: ':/export'"] {
         assert!(apply(&file(options), &[], StoredProject::default()).is_err());
     }
+}
+
+#[test]
+fn a_read_only_file_is_mounted_on_its_node_unless_it_is_a_copy_already_or_must_be_one() {
+    let (files, text) = (
+        Files(&[("users", "ann")]),
+        file_with("volumes: ['./users:/users:ro']", ""),
+    );
+    let render = |target: Target| files.render(&text, &target).unwrap().0;
+    let is_copy = |target: Target| {
+        let local_node = Some("n1".to_owned());
+        !all(
+            &render(Target {
+                local_node,
+                ..target
+            }),
+            "Secret",
+        )
+        .is_empty()
+    };
+    assert!(!is_copy(Target::default()));
+    assert!(is_copy(Target {
+        forbids_host_paths: true,
+        ..Target::default()
+    }));
+    assert!(is_copy(with_stored(
+        &all(&render(Target::default()), "Deployment"),
+        &[]
+    )));
+}
+
+#[test]
+fn an_unknown_option_of_a_mount_is_ignored_as_in_docker() {
+    let text = file_with("volumes: ['/etc/localtime:/t:roz']", "");
+    let (_, warnings) = Files(&[]).render(&text, &Target::default()).unwrap();
+    assert!(
+        warnings
+            .concat()
+            .contains("\"roz\" is not an option of a volume, and is ignored: /t is writable")
+    );
 }

@@ -1,6 +1,6 @@
 //! A service stays on its image.
 
-use super::{Files, all, model_of, objects_of, template, with_stored};
+use super::{Files, all, model_of, objects_of, template, text, with_stored};
 use crate::image::{IMAGE_UNKNOWN, ImageConfig, recorded_images};
 use crate::internal::recall_images;
 use crate::{Manifests, Target};
@@ -98,5 +98,29 @@ fn a_service_that_was_down_gets_the_image_that_last_ran_on_its_data() {
         let mut target = with_stored(&[], &claims);
         recall_images(&Files(&[]), &model_of(&file(image, volume)), &mut target);
         assert_eq!(target.image_configs, recalled, "{image} on {volume}");
+    }
+}
+
+#[test]
+fn a_built_image_counts_only_for_the_tag_that_it_stands_for() {
+    let file = |tag: &str| {
+        format!("services: {{a: {{build: ., image: 'shop:{tag}'}}, b: {{image: 'own:{tag}'}}}}")
+    };
+    let first = Target {
+        images: [("a".to_owned(), "compose.invalid/shop/a:1".to_owned())].into(),
+        local_images: [("own:v2".to_owned(), "compose.invalid/shop/b:1".to_owned())].into(),
+        ..Target::default()
+    };
+    let running = all(&objects_of(&file("v2"), &first), "Deployment");
+    for (tag, is_built) in [("v2", true), ("v1", false)] {
+        let mut target = Target::default();
+        target.note_built_images(&model_of(&file(tag)), &running);
+        for name in ["a", "b"] {
+            let pod = template(&objects_of(&file(tag), &target), name);
+            assert_eq!(
+                text(&pod, "/spec/containers/0/image").starts_with("compose.invalid/"),
+                is_built
+            );
+        }
     }
 }

@@ -65,3 +65,22 @@ fn a_service_that_cannot_reach_its_volume_is_refused() {
         assert_eq!(made.fit_volumes(&nodes, &volumes).is_ok(), fits, "{keys}");
     }
 }
+
+#[test]
+fn local_volumes_are_one_group_that_begins_where_a_task_needs_them() {
+    let more = "  b: {image: i, scale: 2, volumes: [/own]}\n  c: {image: i, profiles: [p], volumes: ['./out:/out']}
+volumes: {v: {}, w: {x-pontoon: {class: pontoon-replicated}}}";
+    let made = Files(&[])
+        .convert("volumes: ['v:/v', 'w:/w']", more, Some("n1"))
+        .unwrap();
+    let mut claims = all(&made, "PersistentVolumeClaim");
+    claims.retain(|it| it["metadata"]["labels"]["pontoon/volume-group"] == "shop");
+    assert_eq!(
+        Vec::from_iter(claims.iter().map(|it| text(it, "/metadata/name"))),
+        ["v"]
+    );
+    assert_eq!(
+        claims[0]["metadata"]["annotations"]["pontoon/first-node"],
+        "n1"
+    );
+}

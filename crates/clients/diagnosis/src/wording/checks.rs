@@ -148,8 +148,10 @@ codes! {
     KernelUnknown(needed) = "A node needs Linux {needed} or later. The version of this one is not known.";
     KernelNotChecked(release) = "Its options are not checked: /boot/config-{release} is missing.";
     KernelOptionMissing(option, effect) = "It is built without CONFIG_{option}, so {effect}.";
+    KernelModuleMissing(module, effect) = "It makes no {module} link, so {effect}. Install the package with that module, such as Ubuntu's linux-modules-extra.";
     CgroupOff(controller) = "The cgroup controller {controller} is off, so such limits of pods do not hold.";
     NftMissing = "Services need the program nft. Run `apt-get install nftables`.";
+    NftTooOld(version, needed) = "nft {version} is too old. A node needs {needed} or later.";
     DiskHealthy(path, bytes: u64, microseconds: u64) = "{path} has {} GiB free, and a sync takes {:.1?}.",
         bytes >> 30, std::time::Duration::from_micros(*microseconds);
     DiskNotWritable(path, error) = "{path} cannot be written: {error}.";

@@ -1,6 +1,7 @@
 //! What the claims of a waiting pod ask of a node, and what must be written before the pod is
 //! bound there.
 
+use super::group::{Group, chooses_nodes};
 use super::stock::Stock;
 use super::{Claim, Volume, annotate, capacity, provision};
 use crate::controller::{Intent, PlanError};
@@ -10,8 +11,9 @@ use pontoon_api::volume;
 use pontoon_objects::internal::operation::is_stopped;
 use pontoon_objects::internal::replication::SWITCHING;
 use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach, only_node};
-use pontoon_state::{Key, View};
+use pontoon_state::{Key, Object, View};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// How far a claim has come. A pod is as far as the last of its claims.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,6 +32,8 @@ pub(super) enum Stage {
 pub(super) struct Wanted {
     claims: Vec<(Claim, Stage)>,
     pub(super) needs: Needs,
+    /// See [`Group::undecided`].
+    undecided: BTreeMap<Key, Arc<Object>>,
 }
 
 impl Wanted {
@@ -76,6 +80,17 @@ impl Wanted {
             wanted.claims.push((claim, stage));
         }
         wanted.needs.0.extend(room);
+        // A volume of the pod that has its node decides for the others.
+        if wanted.claims.iter().all(|it| it.1 == Stage::Open) && !chooses_nodes(pod) {
+            for (claim, _) in &wanted.claims {
+                let group = Group::of(view, claim)?;
+                wanted.needs.0.extend(group.need);
+                let undecided = group.undecided.into_iter();
+                wanted
+                    .undecided
+                    .extend(undecided.map(|it| (it.key.clone(), it)));
+            }
+        }
         Ok(wanted)
     }
 
@@ -86,8 +101,8 @@ impl Wanted {
             refusal,
         };
         Self {
-            claims: Vec::new(),
             needs: Needs(vec![need]),
+            ..Self::default()
         }
     }
 
@@ -128,7 +143,7 @@ impl Wanted {
 
     /// The writes that give each open claim a free volume of the node, or the node for a new one.
     /// There are none if the node does not fit any more.
-    pub(super) fn reserve(self, view: &View, node: &str) -> Result<Vec<Intent>, PlanError> {
+    pub(super) fn reserve(mut self, view: &View, node: &str) -> Result<Vec<Intent>, PlanError> {
         let mut writes = Vec::new();
         let Some(found) = view.of::<Node>().find("", node) else {
             return Ok(writes);
@@ -136,6 +151,7 @@ impl Wanted {
         let labels = found.content()?.metadata.labels.unwrap_or_default();
         let offers = self.needs.assign(node, &labels).unwrap_or_default();
         for ((mut claim, stage), offer) in self.claims.into_iter().zip(offers) {
+            self.undecided.remove(&claim.base.key);
             if let Some(name) = &offer.free_volume
                 && let Some(mut volume) = Volume::get(view, &Key::of::<PersistentVolume>("", name))?
             {
@@ -145,6 +161,9 @@ impl Wanted {
                 annotate(&mut claim.object.metadata, volume::SELECTED_NODE, node);
                 writes.push(claim.update(Part::Main)?);
             }
+        }
+        if !writes.is_empty() {
+            writes.extend(self.undecided.into_values().map(Intent::Unchanged));
         }
         Ok(writes)
     }

@@ -1,9 +1,9 @@
 //! Claims, volumes, and pods that need them.
 
 use crate::world::{World, ago, looks_again, object, told, with_spec, written};
-use pontoon_controllers::Controller as _;
 use pontoon_controllers::scheduling::Scheduling;
 use pontoon_controllers::volumes::{AttachController, ClaimController, VolumeController};
+use pontoon_controllers::{Controller as _, Intent};
 use pontoon_fixtures::{Edit as _, pvc_volume};
 use pontoon_state::Change;
 use serde_json::{Value, json};
@@ -279,6 +279,52 @@ fn claims_that_are_placed_at_once_share_the_disk_and_the_last_is_told_the_figure
     assert_eq!(nodes, ["b", "b"]);
     let figures = "3 node(s) did not have enough free storage (the PVCs reserve 1Gi, and at most 512Mi is free";
     assert!(refusals.last().unwrap().contains(figures), "{refusals:?}");
+}
+
+/// Nodes that keep volumes, a pod with the claim `new`, and the claim `old` of the same group.
+fn grouped(new: Value, old: Value) -> World {
+    let mut class = storage_object("StorageClass", "disk", Value::Null);
+    class["provisioner"] = json!("local.pontoon");
+    let claims = [("new", new), ("old", old)].map(|(name, annotations)| {
+        let mut claim = claim(name);
+        claim["metadata"]["labels"] = json!({"pontoon/volume-group": "shop"});
+        claim["metadata"]["annotations"] = annotations;
+        claim
+    });
+    with_nodes(claims.into_iter().chain([class, pod("web", &["new"])])).changed("nodes", |node| {
+        let name = node["metadata"]["name"].clone();
+        node["metadata"]["labels"] =
+            json!({"pontoon/local-volumes": "true", "kubernetes.io/hostname": name});
+    })
+}
+
+#[test]
+fn a_new_volume_joins_its_group_unless_that_node_is_closed() {
+    for node in ["a", "b", "c"] {
+        let chosen = json!({"volume.kubernetes.io/selected-node": node});
+        let world = grouped(json!({"pontoon/first-node": "a"}), chosen);
+        assert_eq!(selected(&world).0, [node]);
+        let world = world.changed("nodes", |it| {
+            it["spec"]["unschedulable"] = json!(it["metadata"]["name"] == node);
+        });
+        let (nodes, _) = selected(&world);
+        assert!(nodes.len() == 1 && nodes[0] != node, "{nodes:?}");
+    }
+}
+
+#[test]
+fn the_first_volume_of_a_group_is_reserved_only_while_no_other_is() {
+    for node in ["a", "b", "c"] {
+        let world = grouped(json!({"pontoon/first-node": node}), json!({}));
+        let mut scheduling = Scheduling::new(&world.view, 1);
+        assert!(round(&mut scheduling, &world).is_empty());
+        let (_, writes) = scheduling.reservation(&world.view).unwrap();
+        assert!(matches!(&writes[1], Intent::Unchanged(it) if &*it.key.name == "old"));
+        let mut plan = pontoon_controllers::Plan::default();
+        plan.writes.extend(writes);
+        let annotations = &written(&plan, 0)["metadata"]["annotations"];
+        assert_eq!(annotations["volume.kubernetes.io/selected-node"], node);
+    }
 }
 
 #[test]

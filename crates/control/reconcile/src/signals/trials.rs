@@ -168,7 +168,7 @@ fn after_two_bad_versions_the_previous_revision_is_the_good_one() {
         cluster.set_image(bad);
         cluster.report(bad, false, 1);
     }
-    let sets = cluster.view.list("replicasets", None);
+    let sets = cluster.view.list("replicasets.apps", None);
     let mut kept = Vec::from_iter(sets.map(|set| {
         set.value().unwrap()["spec"]["template"]["spec"]["containers"][0]["image"].to_string()
     }));

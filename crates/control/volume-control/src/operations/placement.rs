@@ -21,6 +21,7 @@ use pontoon_scheduler::{Cluster, Decision, Queue, schedule_judged};
 use pontoon_state::seeded::{VolumeBug, makes_volume_bug};
 use pontoon_state::{Object, View};
 use pontoon_successors::internal::placement::{cluster, is_node, need_of_claim};
+use pontoon_types::internal::volume_annotations::VOLUME_GROUP;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The nodes, with what other operations will bring to them.
@@ -345,6 +346,7 @@ impl<'a> Placement<'a> {
         let former = first.former_node.as_str();
         let heirs = self.heirs.get(former).map_or(&[][..], Vec::as_slice);
         let followers = self.homeless.get(former).copied().unwrap_or(0);
+        let fellows = self.fellows(demand.group, heirs);
         let rank = |name: &str, it: &Candidate| -> Result<Rank, &'static str> {
             // Without a pod, nothing says that a taint is tolerated.
             let is_closed =
@@ -368,7 +370,8 @@ impl<'a> Placement<'a> {
             } else if it.is_full(demand) {
                 Err("node(s) did not have enough free storage (Released volumes count)")
             } else {
-                Ok(Rank::default())
+                let is_apart = !fellows.iter().any(|it| it == name);
+                Ok((false, false, is_apart, 0, 0, 0))
             }
         };
         let all = Vec::from_iter(
@@ -381,6 +384,34 @@ impl<'a> Placement<'a> {
         all.into_iter()
             .map(|(name, rank)| (name, rank.map(place)))
             .collect()
+    }
+
+    /// The nodes that have or get other volumes with the same [`VOLUME_GROUP`]. The moves of one drain
+    /// are placed before any is stored, so the `heirs` of their node count if there is no other.
+    fn fellows(&self, group: &[Member], heirs: &[String]) -> Vec<String> {
+        let (view, former) = (self.view, &group[0].1.former_node);
+        let mut claims = group.iter().filter_map(|it| view.get(&claim_key(&it.0)));
+        let Some((claim, name)) =
+            claims.find_map(|it| Some((it, it.meta.labels.get(VOLUME_GROUP)?)))
+        else {
+            return Vec::new();
+        };
+        let others = view.labelled(
+            volume::CLAIMS,
+            Some(&claim.key.namespace),
+            VOLUME_GROUP,
+            name,
+        );
+        let nodes = others.filter_map(|it| match Operation::holder(view, &it.key.path()) {
+            Some(other) => Some(other.destination().to_owned()),
+            None => own_volume(view, it)?.metadata.labels?.remove(local::NODE),
+        });
+        let nodes = Vec::from_iter(nodes.filter(|it| !it.is_empty() && it != former));
+        if nodes.is_empty() {
+            heirs.to_vec()
+        } else {
+            nodes
+        }
     }
 
     /// What the classes of a move, and a pod's other volumes, ask of a node.

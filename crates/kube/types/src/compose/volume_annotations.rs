@@ -12,6 +12,10 @@ pub const REPLICA_VOLUMES: &str = "pontoon/replica-volumes";
 pub const REPLICA: &str = "pontoon/replica";
 /// On the PVC of a plain directory: the size that its node gives it, at most the PVC's request.
 pub const ENFORCED_SIZE: &str = "pontoon/enforced-size";
+/// A label of PVCs. A new local volume goes to a node that has one with the same value.
+pub const VOLUME_GROUP: &str = "pontoon/volume-group";
+/// On a PVC with [`VOLUME_GROUP`]: the host name of the node for the group's first volume.
+pub const FIRST_NODE: &str = "pontoon/first-node";
 
 /// The items of a list with commas.
 pub fn items(text: &str) -> impl Iterator<Item = &str> {

@@ -84,6 +84,7 @@ async fn answer(
     if !means(store, request, &order.current, &found).await? {
         answer.is_current = false;
         answer.digest = found.digest;
+        answer.id = found.id;
         answer.config = found.config;
     }
     Ok(answer)

@@ -1,6 +1,7 @@
-//! Writes an image of a library as an OCI layout, with the blobs of this node's platform.
+//! Writes an image of a library as an archive, with the blobs of this node's platform.
 
-use futures::{StreamExt, stream};
+use bytes::Bytes;
+use futures::{StreamExt, future, stream};
 use pontoon_runtime::internal::ImageArchive;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -8,15 +9,19 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
-use super::repack::{BLOCK, member, once, zeros};
 use super::{FULL_NAME, REF_NAME, path};
-use crate::image::Digest;
+use crate::image::{Digest, Image};
 use crate::library::{Library, LibraryError};
 use crate::limits::READ_BYTES;
 use crate::manifest::{Document, stated_type};
 use crate::platform::Platform;
+use crate::reference::Reference;
 use crate::stored::{self, ImageError};
 
+/// The unit of tar.
+const BLOCK: u64 = 512;
+
+/// As an OCI layout.
 pub async fn export<L: Library>(
     library: &Arc<L>,
     name: &str,
@@ -40,19 +45,45 @@ pub async fn export<L: Library>(
         ),
     ];
     for digest in blobs(&**library, target, node).await? {
-        let size = library.size(&digest).await?;
-        let size = size.ok_or_else(|| LibraryError::Absent(format!("blob {digest}")))?;
-        members.push(member(
-            &path(&digest),
-            size,
-            blob(Arc::clone(library), digest, size),
-        ));
+        members.push(blob_member(library, &path(&digest), digest).await?);
     }
+    Ok(ended(members, hold))
+}
+
+/// In the older form of `docker save`, which every version of Docker reads.
+pub async fn for_engine<L: Library>(
+    library: &Arc<L>,
+    name: &Reference,
+    image: &Image,
+) -> Result<ImageArchive, LibraryError> {
+    let hold = library.hold().await?;
+    let (config, layers) = (&image.config_digest, image.layers.iter().map(|it| &it.blob));
+    let files = Vec::from_iter(layers.clone().map(Digest::hex));
+    let entry = json!({"Config": config.hex(), "Layers": files, "RepoTags": [name.to_string()]});
+    let mut members = vec![file("manifest.json", &json!([entry]))];
+    for digest in BTreeSet::from_iter(layers.chain([config])) {
+        members.push(blob_member(library, digest.hex(), digest.clone()).await?);
+    }
+    Ok(ended(members, hold))
+}
+
+async fn blob_member<L: Library>(
+    library: &Arc<L>,
+    name: &str,
+    digest: Digest,
+) -> Result<ImageArchive, LibraryError> {
+    let size = library.size(&digest).await?;
+    let size = size.ok_or_else(|| LibraryError::Absent(format!("blob {digest}")))?;
+    Ok(member(name, size, blob(Arc::clone(library), digest, size)))
+}
+
+/// The archive of these members. It keeps `hold` until its end.
+fn ended(members: Vec<ImageArchive>, hold: impl Send + 'static) -> ImageArchive {
     let end = stream::once(async move {
         drop(hold);
         zeros(2 * BLOCK)
     });
-    Ok(stream::iter(members).chain(end).flatten().boxed())
+    stream::iter(members).chain(end).flatten().boxed()
 }
 
 /// All that a node of this platform has of an image.
@@ -98,4 +129,24 @@ fn blob<L: Library>(library: Arc<L>, digest: Digest, size: u64) -> ImageArchive 
         }
     });
     parts.boxed()
+}
+
+fn member(name: &str, size: u64, contents: ImageArchive) -> ImageArchive {
+    let mut header = tar::Header::new_gnu();
+    header.set_size(size);
+    header.set_mode(0o644);
+    let header = header.set_path(name).map(|()| {
+        header.set_cksum();
+        Bytes::copy_from_slice(header.as_bytes())
+    });
+    let padding = zeros(size.next_multiple_of(BLOCK) - size);
+    once(header).chain(contents).chain(padding).boxed()
+}
+
+fn zeros(count: u64) -> ImageArchive {
+    once(Ok(vec![0; count as usize].into()))
+}
+
+fn once(bytes: io::Result<Bytes>) -> ImageArchive {
+    stream::once(future::ready(bytes)).boxed()
 }

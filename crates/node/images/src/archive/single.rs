@@ -3,12 +3,14 @@
 use pontoon_runtime::internal::ImageArchive;
 use std::path::Path;
 
-use super::repack::{pack, parts};
-use super::{ArchiveError, Found, Pieces, blame, content, named, store};
+use super::{ArchiveError, Found, Pieces, blame, content, named, path, store};
 use crate::image::Digest;
 use crate::library::Library;
+use crate::limits::INDEX_DEPTH;
+use crate::manifest::Document;
 use crate::platform::Platform;
 use crate::reference::Reference;
+use crate::stored;
 
 pub struct SingleImage {
     pieces: Pieces,
@@ -28,7 +30,7 @@ impl SingleImage {
         let mut pieces = Pieces::receive(archive, scratch).await?;
         let node = Platform::of_this_node();
         for mut image in named(&mut pieces).await? {
-            let config = parts(&pieces, &image, &node).await?.remove(0);
+            let config = config_of(&pieces, &image, &node).await?;
             // Docker's classic store knows an image by its configuration.
             if image.root.digest.as_str() == digest || config.as_str() == digest {
                 image.names = vec![name.clone()];
@@ -48,9 +50,25 @@ impl SingleImage {
         stored.map_err(|source| blame(&self.image, source))?;
         Ok(self.image.root.digest)
     }
+}
 
-    /// For an engine.
-    pub async fn repack(self) -> Result<ImageArchive, ArchiveError> {
-        Ok(pack(self.pieces, vec![self.image], &self.node).await?.1)
+/// The configuration of an image for this node. The library checks the digests on the way to it.
+async fn config_of(
+    pieces: &Pieces,
+    image: &Found,
+    node: &Platform,
+) -> Result<Digest, ArchiveError> {
+    let wrong = |source| blame(image, source);
+    let mut digest = image.root.digest.clone();
+    for _ in 0..=INDEX_DEPTH {
+        let bytes = pieces.document(&path(&digest)).await?;
+        match Document::parse(&bytes).map_err(|bad| wrong(bad.into()))? {
+            Document::Index(entries) => {
+                let chosen = stored::chosen(node, &entries).map_err(wrong)?;
+                digest = chosen.digest.clone();
+            }
+            Document::Manifest { config, .. } => return Ok(config.digest),
+        }
     }
+    content("the indexes of the archive are nested too deeply")
 }

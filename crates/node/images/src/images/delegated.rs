@@ -1,33 +1,41 @@
 //! Images of an engine that fetches and keeps them by itself, such as Docker. Names, pull policies,
 //! logins and the rights to private images are the same as with a library.
+//!
+//! Loaded images are in a library of the node, whose names come before the engine's. The engine gets
+//! these names too, for its other users.
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::stream::BoxStream;
+use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pontoon_runtime::internal::LoadedImages as _;
 use pontoon_runtime::progress::{self, Progress};
-use pontoon_runtime::{ImageRequest, ImageStatus, PullPolicy, RuntimeError};
+use pontoon_runtime::{ImageRequest, ImageStatus, PullPolicy, RuntimeError, StoredImage};
 
-use super::refusal::{absent, refuse_archive, remark, unavailable};
-use super::{ALWAYS_LOADED, NEVER_ABSENT, NEVER_PRIVATE, flight, read, store, user};
-use crate::archive::repack::repack;
+use super::refusal::{absent, remark, unavailable};
+use super::{
+    ALWAYS_LOADED, ImageSettings, Images, NEVER_ABSENT, NEVER_PRIVATE, flight, read, store, user,
+};
 use crate::cache::Cache;
 use crate::flights::Flights;
 use crate::grants::Grants;
 use crate::image::{Digest, ImageConfig};
 use crate::keyring::Keyring;
 use crate::logins::{Login, Logins, Owner};
-use crate::platform::Platform;
-use crate::reference::Reference;
+use crate::reference::{Reference, Version};
 use crate::sharing::Sharing;
 
+mod backing;
 mod inspect;
 mod loaded;
+
+use backing::{Backing, copy_name, is_copy};
 
 /// An image that an engine has.
 #[derive(Clone, Debug)]
@@ -109,7 +117,9 @@ pub struct Delegated<E> {
     grants: Arc<Grants>,
     cache: Arc<Cache>,
     sharing: Sharing,
-    state: PathBuf,
+    backing: Arc<Backing<E>>,
+    /// The loaded images. It never asks a registry.
+    own: Images<Backing<E>>,
     logins: Option<PathBuf>,
     pulls: Flights<Result<Kept, RuntimeError>>,
 }
@@ -118,12 +128,20 @@ impl<E: Engine> Delegated<E> {
     /// `state` and `logins` are as in [`crate::ImageSettings`].
     #[must_use]
     pub fn new(engine: Arc<E>, state: PathBuf, logins: Option<PathBuf>) -> Self {
+        let loaded = state.join("loaded");
+        let backing = Arc::new(Backing::new(Arc::clone(&engine), loaded.join("library")));
+        let settings = ImageSettings {
+            registries: PathBuf::new(),
+            logins: None,
+            state: loaded,
+        };
         Self {
+            own: Images::new(Arc::clone(&backing), settings),
+            backing,
             engine,
             grants: Arc::new(Grants::new(&state)),
             cache: Arc::new(Cache::new(&state)),
             sharing: Sharing::new(&state),
-            state,
             logins,
             pulls: Flights::default(),
         }
@@ -135,6 +153,9 @@ impl<E: Engine> Delegated<E> {
         self.cache.touch(&name);
         let logins = store::logins(&request.logins, self.logins.as_deref()).await?;
         self.sharing.fetch_loaded(self, &name, request.policy).await;
+        if request.policy != PullPolicy::Always && self.own.has(&request.image).await? {
+            return Ok(self.own.ensure(&locally(&request.image)).await?.1);
+        }
         let status = |kept: Kept| ImageStatus {
             id: name.at(kept.target.as_ref().unwrap_or(&kept.id)),
             user: user(&kept.config.user),
@@ -167,7 +188,10 @@ impl<E: Engine> Delegated<E> {
             .boxed()
         });
         match pulled.await {
-            Ok(kept) => Ok(status(kept)),
+            Ok(kept) => {
+                self.forget_own(&request.image).await?;
+                Ok(status(kept))
+            }
             Err(error) => {
                 let is_always = request.policy == PullPolicy::Always;
                 let is_ignored = is_always && self.is_loaded(&name).await;
@@ -183,12 +207,34 @@ impl<E: Engine> Delegated<E> {
     async fn is_loaded(&self, name: &Reference) -> bool {
         let kept = self.engine.find(name).await.ok().flatten();
         kept.is_some_and(|kept| !self.cache.has(name, &kept.id))
+            || self.own.has(&name.to_string()).await.unwrap_or(false)
     }
 
     /// The image of a container that is about to start. Nothing is fetched.
     pub async fn find(&self, image: &str) -> Result<Kept, RuntimeError> {
-        let found = self.engine.find(&read(image)?).await?;
+        let name = if self.own.has(image).await? {
+            copy_name(&self.own.ensure(&locally(image)).await?.0)?
+        } else {
+            read(image)?
+        };
+        let found = self.engine.find(&name).await?;
         found.ok_or_else(|| absent(image, "it is not on this node"))
+    }
+
+    /// All images, given those that the engine lists.
+    #[doc(hidden)]
+    pub async fn list(
+        &self,
+        mut of_engine: Vec<StoredImage>,
+    ) -> Result<Vec<StoredImage>, RuntimeError> {
+        let mut all = self.own.list().await?;
+        let own = BTreeSet::from_iter(all.iter().flat_map(|it| it.names.clone()));
+        for image in &mut of_engine {
+            image.names.retain(|it| !is_copy(it) && !own.contains(it));
+        }
+        all.extend(of_engine.into_iter().filter(|it| !it.names.is_empty()));
+        all.sort_by(|one, other| one.names.cmp(&other.names));
+        Ok(all)
     }
 
     /// Reads images from an archive, for all pods, and returns their names.
@@ -196,20 +242,44 @@ impl<E: Engine> Delegated<E> {
         &self,
         archive: BoxStream<'static, io::Result<Bytes>>,
     ) -> Result<Vec<String>, RuntimeError> {
-        let made = tokio::fs::create_dir_all(&self.state).await;
-        made.map_err(|error| unavailable(format!("make {}: {error}", self.state.display())))?;
-        let repacked = repack(archive, &self.state, &Platform::of_this_node()).await;
-        let (names, archive) = repacked.map_err(refuse_archive)?;
-        let _loading = self.cache.loading.read().await;
+        let loading = self.cache.loading.read().await;
+        let names = self.own.load(archive).await?;
         for name in &names {
-            self.cache.forget(name).map_err(unavailable)?;
+            self.name_in_engine(name).await?;
         }
-        self.engine.load(archive).await?;
-        for name in &names {
-            let kept = self.find(&name.to_string()).await?;
-            grant(&self.grants, name, &kept.id, None)?;
+        drop(loading);
+        self.collect().await;
+        Ok(names)
+    }
+
+    /// Gives the engine's copy of a loaded image that image's name.
+    async fn name_in_engine(&self, image: &str) -> Result<(), RuntimeError> {
+        let (name, kept) = (read(image)?, self.find(image).await?);
+        let Version::Tag(tag) = name.version() else {
+            return Ok(());
+        };
+        self.cache.forget(&name).map_err(unavailable)?;
+        self.engine.tag(&kept.id, &name.place(), tag).await?;
+        grant(&self.grants, &name, &kept.id, None)
+    }
+
+    /// Takes a name from a loaded image, and says whether one had it.
+    async fn forget_own(&self, name: &str) -> Result<bool, RuntimeError> {
+        match self.own.remove(name).await {
+            Err(RuntimeError::NotFound { .. }) => return Ok(false),
+            removed => removed?,
         }
-        Ok(names.iter().map(ToString::to_string).collect())
+        self.collect().await;
+        Ok(true)
+    }
+
+    /// During a load it does nothing, because the end of that load calls it again.
+    async fn collect(&self) {
+        if let Ok(_alone) = self.cache.loading.try_write()
+            && let Err(error) = self.backing.collect().await
+        {
+            tracing::warn!(%error, "images without a name keep their disk space");
+        }
     }
 
     /// The names that this node has pulled and does not need.
@@ -225,6 +295,7 @@ impl<E: Engine> Delegated<E> {
         needed: &[String],
         idle: Duration,
     ) -> Result<Option<String>, RuntimeError> {
+        self.collect().await;
         let Ok(_alone) = self.cache.loading.try_write() else {
             return Ok(None);
         };
@@ -243,9 +314,15 @@ impl<E: Engine> Delegated<E> {
 
     /// Forgets a name of an image.
     pub async fn remove(&self, name: &str) -> Result<(), RuntimeError> {
-        let name = read(name)?;
-        self.engine.forget(&name).await?;
-        self.cache.forget(&name).map_err(unavailable)
+        let reference = read(name)?;
+        let forgotten = match self.engine.forget(&reference).await {
+            Err(error) if !matches!(error, RuntimeError::NotFound { .. }) => return Err(error),
+            answer => answer,
+        };
+        if !self.forget_own(name).await? {
+            forgotten?;
+        }
+        self.cache.forget(&reference).map_err(unavailable)
     }
 
     fn permits(&self, place: &str, kept: &Kept, logins: &[Logins]) -> Result<bool, RuntimeError> {
@@ -255,6 +332,15 @@ impl<E: Engine> Delegated<E> {
         let own = logins.iter().flat_map(|file| file.matching(place));
         let permitted = self.grants.permits(place, &kept.id, own);
         permitted.map_err(|error| unavailable(format!("who may use {place}: {error}")))
+    }
+}
+
+/// The request for an image that the node has.
+fn locally(image: &str) -> ImageRequest {
+    ImageRequest {
+        image: image.to_owned(),
+        policy: PullPolicy::Never,
+        logins: Vec::new(),
     }
 }
 

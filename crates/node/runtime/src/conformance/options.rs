@@ -1,5 +1,6 @@
 //! The options that compose files need.
 
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use std::path::Path;
 
 use super::attempts::{Attempts, volume};
@@ -34,6 +35,19 @@ pub async fn a_container_and_its_commands_get_dockers_options<S: Subject>(case: 
         let session = case.runtime().exec_with(&id, &spec, &overrides).await;
         let (_, output, errors) = collect(session.expect("it starts")).await.expect("it ends");
         assert_eq!(output, "200\n/memory\n7:8\n", "{errors}");
+    }
+    case.finish().await;
+}
+
+/// The limit changes after the runtime's daemon has started, so the daemon's does not count.
+#[doc(hidden)]
+pub async fn a_container_may_open_as_many_files_as_the_agent<S: Subject>(case: Case<S>) {
+    if case.subject.has_images() {
+        let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("it exists");
+        setrlimit(Resource::RLIMIT_NOFILE, soft - 1, hard).expect("it is lower");
+        let mut main = Attempts::of(&case, "main");
+        let output = main.output(&case, "ulimit -n").await;
+        assert_eq!(output, format!("{}\n", soft - 1));
     }
     case.finish().await;
 }

@@ -64,7 +64,8 @@ pub(super) async fn start_container<B: Backend>(
     check_name("container name", &spec.name)?;
     synced(&**backend).await?;
     let container = admit(&**backend, sandbox, spec)?;
-    let (backend, spec, options) = (backend.clone(), spec.clone(), options.clone());
+    let (backend, spec, mut options) = (backend.clone(), spec.clone(), options.clone());
+    crate::ulimits::add_open_files(&mut options.ulimits);
     detach(async move {
         let _gate = container.gate.lock().await;
         if !backend.table().holds(&container) {

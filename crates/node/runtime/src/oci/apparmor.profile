@@ -8,9 +8,12 @@ profile pontoon-default flags=(attach_disconnected,mediate_deleted) {
   umount,
 
   signal (receive),
+  # Since Linux 6.17, the program of an exec has a stacked label (containerd's issue 12886).
   signal (send) peer=pontoon-default,
+  signal (send) peer=pontoon-default//&unconfined,
   ptrace (readby, tracedby),
   ptrace (read, trace) peer=pontoon-default,
+  ptrace (read, trace) peer=pontoon-default//&unconfined,
 
   deny mount,
 

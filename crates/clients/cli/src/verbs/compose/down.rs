@@ -6,7 +6,9 @@
 use super::lifecycle::{StopArgs, spare_unchecked};
 use super::scope::{Scope, Services, WORKLOADS, belongs, has_ended, is_one_off, uid};
 use crate::{console::Console, error::CliError, exit, limits, verbs::written};
-use pontoon_compose::internal::{Rerun, ServiceState, is_unused, service_of, stop_patch, used_by};
+use pontoon_compose::internal::{
+    OwnVolumes, Rerun, ServiceState, is_unused, service_of, stop_patch, used_by,
+};
 use pontoon_compose_client::internal::{ImageLookup, Project, Sources, data_loss};
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, Subject, watching};
@@ -95,17 +97,7 @@ impl RmArgs {
                 "--force does not ask",
             ));
         }
-        for group in scope.graph.stop_order() {
-            remove(&scope, console, &(&group & &services), None).await?;
-        }
-        if let Some(own) = own {
-            let used = Box::pin(still_used(&scope)).await?;
-            for claim in scope.list(&["persistentvolumeclaims"]).await? {
-                if own.contains(fields::name(&claim.value)) {
-                    Box::pin(delete_volume(&scope, console, &claim, &used)).await?;
-                }
-            }
-        }
+        Box::pin(remove_in_order(&scope, console, &services, own)).await?;
         Ok(exit::OK)
     }
 }
@@ -228,6 +220,27 @@ impl DownArgs {
         }
         Ok(())
     }
+}
+
+/// Removes services, each before those that it needs, and then deletes these volumes.
+pub(super) async fn remove_in_order(
+    scope: &Scope<'_>,
+    console: &mut Console,
+    services: &Services,
+    volumes: Option<OwnVolumes>,
+) -> Result<(), CliError> {
+    for group in scope.graph.stop_order() {
+        remove(scope, console, &(&group & services), None).await?;
+    }
+    if let Some(own) = volumes {
+        let used = Box::pin(still_used(scope)).await?;
+        for claim in scope.list(&["persistentvolumeclaims"]).await? {
+            if own.contains(fields::name(&claim.value)) {
+                Box::pin(delete_volume(scope, console, &claim, &used)).await?;
+            }
+        }
+    }
+    Ok(())
 }
 
 async fn delete_volume(

@@ -24,6 +24,9 @@ pub(super) struct PullArgs {
     /// Print only errors.
     #[arg(short, long)]
     quiet: bool,
+    /// Let the pods of the namespace pull with Docker's logins for these images.
+    #[arg(long)]
+    with_registry_auth: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -53,6 +56,9 @@ impl PullArgs {
             console.terminal(),
         );
         let console = if self.quiet { &mut silent } else { console };
+        if self.with_registry_auth {
+            Box::pin(sources.pass_on_logins(session, console)).await?;
+        }
         let project = sources
             .project(session, console, ImageLookup::Recorded, Rerun::Nothing)
             .await?;

@@ -1,8 +1,8 @@
-//! `compose stop`, `start` and `restart`. They change workloads as they are, and apply no file.
+//! `compose stop`, `start` and `restart`. They change workloads as they are, and apply no compose file.
 
 use super::scope::{Scope, Services, belongs, has_ended, is_deleted, template, unreachable_node};
 use super::startup::WaitFlags;
-use super::{hold, in_place};
+use super::{copies, hold, in_place};
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError, exit};
 use pontoon_compose::internal::{
@@ -89,11 +89,13 @@ impl RestartArgs {
             scope.graph.add_restarted(&mut services);
         }
         spare_unchecked(&scope, &services).await?;
-        let restart = in_place::restart(&scope, console, &services, self.stop.timeout, |_| true);
+        let renewed = Box::pin(copies::refresh(&scope, console, sources, &services)).await?;
+        let kept = &services - &renewed;
+        let restart = in_place::restart(&scope, console, &kept, self.stop.timeout, |_| true);
         Box::pin(restart).await?;
         let now = session.now().to_string();
         patch(&scope, console, &services, "Restarting", |it| {
-            if in_place::is_possible(template(it)) {
+            if in_place::is_possible(template(it)) && !belongs(it, &renewed) {
                 start_patch(it)
             } else {
                 restart_patch(it, &now)

@@ -68,6 +68,8 @@ pub(super) struct Follower<'a> {
     services: Services,
     /// Services whose exits count, but whose logs are not read.
     hidden: Services,
+    /// The services whose exits together end the output.
+    awaited: Services,
     until: Option<Timestamp>,
     request: LogsRequest,
     flags: &'a LineFlags,
@@ -157,6 +159,7 @@ impl<'a> Follower<'a> {
     ) -> Self {
         Self {
             scope,
+            awaited: services.clone(),
             services,
             hidden: Services::new(),
             until: None,
@@ -174,6 +177,10 @@ impl<'a> Follower<'a> {
 
     pub fn show_only(&mut self, services: &Services) {
         self.hidden = &self.services - services;
+    }
+
+    pub fn end_with(&mut self, services: Services) {
+        self.awaited = services;
     }
 
     pub fn skip_past(&mut self, pods: &[Found]) {
@@ -194,7 +201,13 @@ impl<'a> Follower<'a> {
             let all = Vec::from_iter(watch.pods.values().map(|it| &it.value));
             let mut own = all.clone();
             own.retain(|it| belongs(it, &self.services) && !is_deleted(it));
-            let is_all = self.open.is_empty() && self.have_exited(&own).await?;
+            let (awaited, others): (Vec<&Value>, Vec<&Value>) =
+                own.iter().partition(|it| belongs(it, &self.awaited));
+            // The log of another service ends only with that service.
+            let running = others.iter().filter(|it| !super::hold::has_exited(it));
+            let endless = BTreeSet::from_iter(running.filter_map(|it| run_id(it)));
+            let is_printed = self.open.keys().all(|it| endless.contains(it));
+            let is_all = is_printed && self.have_exited(&awaited).await?;
             own.retain(|it| {
                 run_id(it)
                     .is_some_and(|id| !self.open.contains_key(&id) && !self.is_past_task(it, &id))
@@ -229,7 +242,7 @@ impl<'a> Follower<'a> {
             return Ok(false);
         }
         let exited = BTreeSet::from_iter(pods.iter().map(|it| service_of(it)));
-        let workloads = self.scope.workloads(&self.services).await?;
+        let workloads = self.scope.workloads(&self.awaited).await?;
         Ok(workloads
             .iter()
             .all(|it| exited.contains(&service_of(&it.value)) || stop_patch(&it.value).is_none()))

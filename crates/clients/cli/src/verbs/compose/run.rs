@@ -9,7 +9,7 @@ use crate::manifests::{Manifest, place_composed};
 use crate::verbs::run::attached::{self, Interrupts, Program};
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError, exit};
-use pontoon_compose::internal::{OneOff, Rerun, service_of};
+use pontoon_compose::internal::{OneOff, service_of};
 use pontoon_compose_client::internal::{MoveInOptions, Sources};
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, found};
@@ -65,9 +65,7 @@ impl RunArgs {
             "--use-aliases",
             "`pontoon compose exec` runs a command under the service's names",
         )?;
-        let mut project = sources
-            .project(session, console, self.creating.pull.into(), Rerun::All)
-            .await?;
+        let mut project = self.creating.read(session, console, sources).await?;
         let scope = Scope::of(session, &project);
         let named = scope.choose(&[self.process.service().to_owned()])?;
         let services = self.creating.with_dependencies(&scope, &named);
@@ -75,7 +73,7 @@ impl RunArgs {
             &scope,
             console,
             &mut project,
-            &services,
+            (&services, named.first().map(String::as_str)),
             MoveInOptions::default(),
         ))
         .await?;

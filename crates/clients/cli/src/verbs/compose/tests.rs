@@ -305,8 +305,47 @@ async fn rm_keeps_named_volumes() {
 #[tokio::test]
 async fn a_flag_without_a_counterpart_says_so() {
     let at = Harness::new().await;
-    for words in ["up -V", "down --rmi all", "exec --privileged db id"] {
+    for words in ["up --watch", "down --rmi all", "exec --privileged db id"] {
         let done = at.run_with(&format!("compose -f - {words}"), SHOP).await;
         assert!(done.failed().contains("is not supported"), "{words}");
     }
+}
+
+#[tokio::test]
+async fn up_writes_nothing_if_an_image_cannot_be_had() {
+    let at = Harness::new().await;
+    compose(&at, SHOP, "up -d").await;
+    let more = format!("{SHOP}  migrate: {{image: example.test/missing}}\n");
+    let told = at.run_with("compose -f - up -d", &more).await.failed();
+    assert_contains(&told, "migrate cannot get the image example.test/missing");
+    assert_eq!(
+        compose(&at, &more, "ps -a --services").await.output,
+        "db\nweb\n"
+    );
+}
+
+#[tokio::test]
+async fn ls_lists_projects_without_a_file() {
+    let at = Harness::new().await;
+    compose(&at, SHOP, "--compatibility up -d --menu=false").await;
+    assert_eq!(at.run("compose ls -q").await.fine(), "");
+    let listed = at.run("compose ls -a --format json").await.fine();
+    assert_contains(&listed, r#""Status":"exited(2)""#);
+    assert_eq!(at.run("compose ls -aq --filter name=x").await.fine(), "");
+}
+
+#[tokio::test]
+async fn a_restart_brings_an_edited_secret_along_and_no_variable() {
+    let at = Harness::new().await;
+    let file = |text: &str| {
+        let keys = format!("image: db, secrets: [key], environment: {{PASSWORD: {text}}}");
+        SHOP.replace("image: db", &keys) + &format!("secrets: {{key: {{content: {text}}}}}")
+    };
+    compose(&at, &file("old"), "up -d").await;
+    compose(&at, &file("new"), "restart").await;
+    let data = at
+        .run("get secrets -n shop -o jsonpath={.items[*].data}")
+        .await
+        .fine();
+    assert_eq!(data, r#"{"PASSWORD":"b2xk"} {"content":"bmV3"}"#);
 }

@@ -12,7 +12,7 @@ use crate::{compose::MoveInFlags, verbs::written};
 use crate::{console::Console, error::CliError, exit};
 use pontoon_client::messages::{LogsRequest, applied::Action};
 use pontoon_compose::internal::{Rerun, restart_patch, service_of, start_patch, stop_patch};
-use pontoon_compose_client::internal::{MoveInOptions, Project, Sources};
+use pontoon_compose_client::internal::{BuildPolicy, MoveInOptions, Project, Sources};
 use pontoon_operations::internal::{Found, Session, Subject};
 use serde_json::Value;
 use std::cell::RefCell;
@@ -63,9 +63,12 @@ pub(super) struct UpArgs {
     /// Not supported.
     #[arg(long, hide = true)]
     no_start: bool,
-    /// Not supported.
-    #[arg(short = 'V', long, hide = true)]
+    /// Replace the pods, and delete the data of their anonymous volumes.
+    #[arg(short = 'V', long, conflicts_with_all = ["no_recreate", "take_over"])]
     renew_anon_volumes: bool,
+    /// Has no effect: there is no menu.
+    #[arg(long = "menu", hide = true, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    _menu: Option<bool>,
     /// Not supported.
     #[arg(short, long, hide = true)]
     watch: bool,
@@ -92,7 +95,7 @@ pub(super) struct CreateFlags {
     no_build: bool,
     /// When to ask registries for newer images.
     #[arg(long, value_enum, value_name = "WHEN", num_args = 0..=1, default_value = "policy", default_missing_value = "always")]
-    pub pull: PullPolicy,
+    pull: PullPolicy,
     /// Has no effect: pulls draw no progress.
     #[arg(long = "quiet-pull", hide = true)]
     _quiet_pull: bool,
@@ -102,6 +105,9 @@ pub(super) struct CreateFlags {
     /// Remove services that have left the files. Their data stays.
     #[arg(long, alias = "prune")]
     remove_orphans: bool,
+    /// Let the pods of the namespace pull with Docker's logins for these images.
+    #[arg(long)]
+    with_registry_auth: bool,
 }
 
 impl UpArgs {
@@ -112,9 +118,7 @@ impl UpArgs {
         sources: &Sources,
     ) -> Result<u8, CliError> {
         self.check_flags()?;
-        let mut project = sources
-            .project(session, console, self.creating.pull.into(), Rerun::All)
-            .await?;
+        let mut project = self.creating.read(session, console, sources).await?;
         let scope = Scope::of(session, &project);
         let named = scope.choose(&self.services)?;
         let services = self.creating.with_dependencies(&scope, &named);
@@ -134,10 +138,21 @@ impl UpArgs {
             &scope,
             console,
             &mut project,
-            &services,
+            (&services, None),
             self.move_in.into(),
         ))
         .await?;
+        if self.renew_anon_volumes {
+            lifecycle::spare_unchecked(&scope, &named).await?;
+            let anonymous = project.own_volumes(&named).only_anonymous();
+            Box::pin(down::remove_in_order(
+                &scope,
+                console,
+                &named,
+                Some(anonymous),
+            ))
+            .await?;
+        }
         let earlier_pods = scope.list(&["pods"]).await?;
         let workloads =
             Box::pin(self.converge(&scope, console, &project, (&named, &services))).await?;
@@ -156,6 +171,7 @@ impl UpArgs {
         let followed = &(&named | &decisive) | &shown;
         let mut follower = Follower::new(&scope, followed, request, &self.lines);
         follower.show_only(&shown);
+        follower.end_with(&named | &decisive);
         follower.skip_past(&earlier_pods);
         let mut interrupts = Interrupts::catch()?;
         let attached = Box::pin(self.attach(&scope, console, &mut follower, &workloads, &decisive));
@@ -180,11 +196,6 @@ impl UpArgs {
             self.no_start,
             "--no-start",
             "`pontoon compose pull` and `build` get the images and start nothing",
-        )?;
-        super::unsupported(
-            self.renew_anon_volumes,
-            "--renew-anon-volumes",
-            "run `pontoon compose rm -sv SERVICE` first",
         )?;
         super::unsupported(
             self.watch,
@@ -316,6 +327,20 @@ impl UpArgs {
 }
 
 impl CreateFlags {
+    pub async fn read(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<Project, CliError> {
+        if self.with_registry_auth {
+            Box::pin(sources.pass_on_logins(session, console)).await?;
+        }
+        Ok(sources
+            .project(session, console, self.pull.into(), Rerun::All)
+            .await?)
+    }
+
     pub fn with_dependencies(&self, scope: &Scope<'_>, named: &Services) -> Services {
         let mut services = named.clone();
         if !self.no_deps {
@@ -324,17 +349,17 @@ impl CreateFlags {
         services
     }
 
-    /// The checks and builds of `apply`, for these services.
+    /// The checks and builds of `apply`, for these services. `task` is the one that a `run` names.
     pub async fn prepare(
         &self,
         scope: &Scope<'_>,
         console: &mut Console,
         project: &mut Project,
-        services: &Services,
+        (services, task): (&Services, Option<&str>),
         move_in: MoveInOptions,
     ) -> Result<(), CliError> {
         let session = scope.session;
-        Box::pin(project.check(session, console, self.remove_orphans)).await?;
+        Box::pin(project.check_without(task, session, console, self.remove_orphans)).await?;
         Box::pin(project.check_machine(session, console, move_in)).await?;
         let missing = Box::pin(project.missing_claims(session, services)).await?;
         // A take-over creates them from Docker's volumes.
@@ -345,13 +370,19 @@ impl CreateFlags {
             ));
         }
         project.choose_builds(services, &[]);
-        if !self.build {
-            Box::pin(project.reuse_builds(session, !self.no_build)).await?;
-        }
+        let builds = match (self.build, self.no_build) {
+            (true, _) => BuildPolicy::Always,
+            (_, true) => BuildPolicy::Never,
+            _ => BuildPolicy::Missing,
+        };
         if move_in.take_over {
+            let move_in = MoveInOptions { builds, ..move_in };
             Box::pin(project.take_over(session, console, move_in)).await?;
         } else {
+            Box::pin(project.reuse_builds(session, builds)).await?;
+            Box::pin(project.bring_local_images(session, console, services)).await?;
             Box::pin(project.build(session, console)).await?;
+            project.need_images(console, services)?;
         }
         // Pruning the set would also remove the services that were not named, and inactive profiles.
         if self.remove_orphans {

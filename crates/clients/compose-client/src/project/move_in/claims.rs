@@ -5,7 +5,7 @@
 
 use super::limits::{POLL_PERIOD, VOLUME_WAIT};
 use crate::error::ComposeError;
-use crate::project::Project;
+use crate::project::{Project, namespace};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
 use pontoon_api::{decode::typed, volume::local};
@@ -51,16 +51,17 @@ pub(super) fn holder_name(project: &str) -> String {
 impl Claims<'_> {
     /// Creates the missing PVCs with their mark, and the pod that holds them.
     pub(super) async fn hold(&self) -> Result<(), ComposeError> {
-        let namespace = self
-            .project
-            .of_kind("Namespace")
-            .next()
-            .map(|it| it.0.clone());
-        if let Some(namespace) = namespace {
-            self.create("namespaces", &namespace).await?;
+        let (session, space) = (self.session, &self.project.namespace);
+        if *space == self.project.name {
+            Box::pin(namespace::create(session, space)).await?;
         }
         for name in &self.names {
-            self.create(KIND, &self.manifest(name)).await?;
+            if Box::pin(session.find_in(&session.builtin(KIND), space, name))
+                .await?
+                .is_none()
+            {
+                Box::pin(namespace::apply(session, space, "", &self.manifest(name))).await?;
+            }
         }
         self.remove_earlier_holder().await?;
         self.create("pods", &self.pod()).await

@@ -1,7 +1,8 @@
 //! The containers and volumes of this machine's Docker, through its command.
 
 use super::limits::DOCKER_ANSWER;
-use serde::{Deserialize, de::DeserializeOwned};
+use crate::project::docker::{self, LocalImage};
+use serde::{Deserialize, de::DeserializeOwned, de::IgnoredAny};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{io, process::Stdio};
@@ -11,6 +12,8 @@ use tokio::process::Command;
 pub(super) struct Engine {
     pub containers: Vec<Container>,
     pub volumes: BTreeMap<String, Volume>,
+    /// By their ids, once they are [read](Self::read_images).
+    pub images: BTreeMap<String, LocalImage>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -39,6 +42,7 @@ pub(super) struct State {
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct Config {
     pub image: String,
+    env: Option<Vec<String>>,
     labels: Option<BTreeMap<String, String>>,
 }
 
@@ -71,6 +75,7 @@ pub(super) struct Mount {
 #[serde(rename_all = "PascalCase", default)]
 struct NetworkSettings {
     ports: Option<BTreeMap<String, Option<Vec<Binding>>>>,
+    networks: Option<BTreeMap<String, IgnoredAny>>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -103,7 +108,23 @@ impl Engine {
                 .into_iter()
                 .map(|it| (it.name.clone(), it))
                 .collect(),
+            images: BTreeMap::new(),
         })
+    }
+
+    /// Reads the images of a project's containers.
+    pub(super) async fn read_images(&mut self, project: &str) {
+        for container in self
+            .containers
+            .iter()
+            .filter(|it| it.project() == Some(project))
+        {
+            if !self.images.contains_key(&container.image)
+                && let Some(image) = docker::find(&container.image).await
+            {
+                self.images.insert(container.image.clone(), image);
+            }
+        }
     }
 
     /// Whether a Docker that does not answer has been used here.
@@ -132,6 +153,18 @@ impl Container {
 
     pub(super) fn mounts(&self) -> &[Mount] {
         self.mounts.as_deref().unwrap_or_default()
+    }
+
+    /// Each as `NAME=VALUE`, with those of its image.
+    pub(super) fn variables(&self) -> &[String] {
+        self.config.env.as_deref().unwrap_or_default()
+    }
+
+    /// Those in which containers find each other by name.
+    pub(super) fn networks(&self) -> impl Iterator<Item = &str> {
+        let all = self.network_settings.networks.iter().flatten();
+        all.map(|it| it.0.as_str())
+            .filter(|it| !matches!(*it, "bridge" | "host" | "none"))
     }
 
     pub(super) fn is_pod(&self) -> bool {

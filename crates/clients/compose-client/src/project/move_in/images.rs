@@ -1,9 +1,12 @@
 //! Gives the nodes the images that a project runs in Docker.
 
 use super::take_over::docker_failed;
-use super::{engine, transfers::Plan};
+use super::{engine::Container, transfers::Plan};
+use crate::project::docker::{self, LocalImage};
+use crate::project::tags::BuildPolicy;
 use crate::{error::ComposeError, frontend::Frontend};
 use crate::{frontend::ImageSource, project::Project};
+use pontoon_compose::internal::ServiceFootprint;
 use pontoon_operations::internal::Session;
 
 pub(super) async fn bring(
@@ -16,31 +19,19 @@ pub(super) async fn bring(
     // Without a tag, Docker would save all of them.
     let has_tag = image.rsplit('/').next().is_some_and(|it| it.contains(':'));
     let name = format!("{image}{}", if has_tag { "" } else { ":latest" });
-    let id = engine::ask(&["image", "inspect", "--format={{.Id}}", "--", &name])
-        .await
-        .ok();
+    let local = docker::find(&name).await;
+    let id = local.as_ref().map(|it| &it.id);
     for (service, container) in &plan.containers {
-        if container.config.image == image && id.as_ref() != Some(&container.image) {
-            let remark = service.at.says(format!(
-                "{} runs another image than the one that Docker calls {name}",
-                container.name()
-            ));
-            return Err(ComposeError::OtherImage {
-                remark,
-                id: container.image.clone(),
-                name,
-            });
+        if container.config.image == image && id != Some(&container.image) {
+            return Err(other_image(service, container, name));
         }
     }
-    if id.is_none() {
+    let Some(local) = local else {
         frontend.note(&format!("Docker does not have {name}, so nodes pull it."));
         return Ok(());
-    }
+    };
     // A loaded image takes room in backups, so the same one is rather pulled.
-    let digests =
-        engine::ask(&["image", "inspect", "--format={{.RepoDigests}}", "--", &name]).await;
-    let same = same_in_registry(project, image, &digests.map_err(docker_failed)?);
-    if let Some(image) = same
+    if let Some(image) = same_in_registry(project, image, &local)
         && frontend
             .distribute_image(session, ImageSource::Registry(image))
             .await?
@@ -48,12 +39,9 @@ pub(super) async fn bring(
         return Ok(());
     }
     frontend.note(&format!("Copying the image {name}."));
-    let scratch = tempfile::tempdir().map_err(ComposeError::file("$TMPDIR"))?;
+    let scratch = docker::scratch().map_err(ComposeError::file("$TMPDIR"))?;
     let file = scratch.path().join("image.tar");
-    let output = format!("--output={}", file.display());
-    engine::run(&["save", &output, "--", &name])
-        .await
-        .map_err(docker_failed)?;
+    docker::save(&name, &file).await.map_err(docker_failed)?;
     if !frontend
         .distribute_image(session, ImageSource::Archive(file))
         .await?
@@ -63,18 +51,58 @@ pub(super) async fn bring(
     Ok(())
 }
 
-/// The registry's image that the cluster has chosen, if it is among Docker's `digests`.
-fn same_in_registry(project: &Project, image: &str, digests: &str) -> Option<String> {
+/// The registry's image that the cluster has chosen, if it is Docker's.
+fn same_in_registry(project: &Project, image: &str, local: &LocalImage) -> Option<String> {
     let mut configs = project.target.image_configs.values();
     let reference = &configs.find(|it| it.name == image)?.reference;
-    digests
-        .contains(reference.split_once('@')?.1)
+    let digest = reference.split_once('@')?.1;
+    local
+        .digests(image)
+        .any(|it| it == digest)
         .then(|| reference.clone())
 }
 
-/// Whether Docker has the image from a registry.
-pub(super) async fn was_pulled(image: &str) -> bool {
-    let digests =
-        engine::ask(&["image", "inspect", "--format={{.RepoDigests}}", "--", image]).await;
-    digests.is_ok_and(|it| it.contains('@'))
+/// Lets the next build take the image of each container of a built service as it is. The directory may
+/// have edits that were never deployed. The policy holds for services without a container.
+pub(super) async fn keep_built(
+    project: &mut Project,
+    session: &Session,
+    plan: &Plan<'_>,
+    policy: BuildPolicy,
+) -> Result<(), ComposeError> {
+    let (graph, mut kept) = (project.graph(), Vec::new());
+    for mut build in std::mem::take(&mut project.manifests.builds) {
+        let mut containers = plan.containers.iter().filter(|it| !it.0.is_deployed);
+        let found = containers.find(|it| it.0.key == graph.key(&build.service));
+        let Some((service, container)) = found.filter(|_| policy != BuildPolicy::Always) else {
+            project.manifests.builds.push(build);
+            continue;
+        };
+        let name = docker::tag_of(&build).to_owned();
+        // The next `up` would move to what the file's tag names.
+        if name != build.repository
+            && docker::find(&name)
+                .await
+                .is_some_and(|it| it.id != container.image)
+        {
+            return Err(other_image(service, container, name));
+        }
+        docker::tag(&container.image, &name)
+            .await
+            .map_err(docker_failed)?;
+        build.arguments.clear();
+        kept.push(build);
+    }
+    Box::pin(project.reuse_builds(session, policy)).await?;
+    project.manifests.builds.extend(kept);
+    Ok(())
+}
+
+fn other_image(service: &ServiceFootprint, container: &Container, name: String) -> ComposeError {
+    let remark = service.at.says(format!(
+        "{} runs another image than the one that Docker calls {name}",
+        container.name()
+    ));
+    let id = container.image.clone();
+    ComposeError::OtherImage { remark, id, name }
 }

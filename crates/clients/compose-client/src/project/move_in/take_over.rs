@@ -47,15 +47,12 @@ impl Project {
         for image in plan.images() {
             Box::pin(images::bring(self, session, frontend, &plan, image)).await?;
         }
-        // Docker's tags stay as they are, for the way back.
-        for build in &mut self.manifests.builds {
-            build.image = None;
-        }
+        Box::pin(images::keep_built(self, session, &plan, flags.builds)).await?;
+        self.demands_images = true;
         Box::pin(self.build(session, frontend)).await?;
+        self.need_images(frontend, &self.graph().choose(&[]).unwrap_or_default())?;
         for image in plan.images() {
-            if images::was_pulled(image).await {
-                Box::pin(self.mark_stand_in(session, image)).await?;
-            }
+            Box::pin(self.mark_stand_in(session, image)).await?;
         }
         Box::pin(self.rehearse(session)).await?;
         // The images may have added volumes.

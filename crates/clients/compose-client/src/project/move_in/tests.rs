@@ -62,6 +62,10 @@ fn survey(key: &str, containers: &[Value]) -> Survey {
         engine: Engine {
             containers: serde_json::from_value(json!(containers)).unwrap(),
             volumes: BTreeMap::from(volumes),
+            images: BTreeMap::from([(
+                String::new(),
+                serde_json::from_value(json!({"Config": {"Env": ["PATH=/bin"]}})).unwrap(),
+            )]),
         },
         claims: Some(BTreeMap::new()),
         takes_over: false,
@@ -73,7 +77,8 @@ fn container(mount: &Value) -> Value {
         "Id": "c0ffee", "Name": "/my_shop-db-1", "Mounts": [mount],
         "State": {"Running": true, "StartedAt": "2026-01-02T00:00:00Z"},
         "HostConfig": {"RestartPolicy": {"Name": "always"}},
-        "Config": {"Labels": {
+        "NetworkSettings": {"Networks": {"edge": {}}},
+        "Config": {"Env": ["PATH=/bin"], "Labels": {
             "com.docker.compose.project": "my_shop", "com.docker.compose.service": "db",
             "com.docker.compose.oneoff": "False",
         }},
@@ -219,4 +224,64 @@ fn only_an_incomplete_copy_is_repeated_and_nothing_starts_on_it() {
     mark(&mut survey, "copying");
     survey.engine.volumes.clear();
     assert!(survey.plan().is_err());
+}
+
+#[test]
+fn a_take_over_refuses_a_mount_that_is_neither_copied_nor_used_in_place() {
+    let scratch = tempfile::tempdir().unwrap();
+    let folder = scratch.path().display();
+    let bind =
+        |is_writable| json!({"Source": scratch.path(), "Destination": "/data", "RW": is_writable});
+    let named = json!({"Name": "my_shop_data", "Destination": "/data", "RW": true});
+    for (mount, volumes, told) in [
+        (bind(true), format!("'{folder}:/data'"), ""),
+        (
+            bind(true),
+            "'/root/db:/data'".to_owned(),
+            "db would get /root/db",
+        ),
+        (
+            bind(true),
+            "'data:/data'".to_owned(),
+            "the PVC data, without that data",
+        ),
+        (bind(true), String::new(), "db would get nothing"),
+        (
+            bind(false),
+            "'/root/db:/data:ro'".to_owned(),
+            "db would get /root/db",
+        ),
+        (bind(false), String::new(), ""),
+        (named.clone(), "'data:/data'".to_owned(), ""),
+        (
+            named.clone(),
+            format!("'{folder}:/data'"),
+            "has the volume my_shop_data",
+        ),
+        (named, String::new(), "has the volume my_shop_data"),
+    ] {
+        let survey = survey(&format!("volumes: [{volumes}]"), &[container(&mount)]);
+        let said = refusals(survey.plan().unwrap().differences()).concat();
+        assert!(
+            said.contains(told) && said.is_empty() == told.is_empty(),
+            "{volumes}: {said}"
+        );
+    }
+}
+
+#[test]
+fn a_take_over_names_other_variables_and_lost_neighbours() {
+    let mut twin = container(&json!({}));
+    twin["Config"]["Env"] = json!(["PATH=/bin", "KEPT=1", "PASSWORD=hunter", "PASSED=on"]);
+    let mut proxy = container(&json!({}));
+    proxy["Name"] = json!("/doorman");
+    proxy["Config"]["Labels"] = json!({});
+    let survey = survey("environment: {KEPT: 1, PASSWORD: ''}", &[twin, proxy]);
+    assert_eq!(
+        refusals(survey.plan().unwrap().differences()),
+        [
+            "c.yaml:3: db would get other values than my_shop-db-1 has for: PASSED, PASSWORD",
+            "c.yaml:3: db would leave Docker's network edge, and lose its connection with doorman"
+        ]
+    );
 }

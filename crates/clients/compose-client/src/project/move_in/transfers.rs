@@ -287,6 +287,14 @@ impl Plan<'_> {
         for image in self.images() {
             lines.push(format!("  loads the image {image}, if Docker has it"));
         }
+        for (service, container) in &self.containers {
+            if service.image.is_none() && !service.is_deployed {
+                lines.push(format!(
+                    "  loads the image of {}, without a build",
+                    container.name()
+                ));
+            }
+        }
         for (_, container) in self.containers.iter().rev().filter(|it| it.1.state.running) {
             lines.push(format!(
                 "  stops the container {}, and turns its restart off",

@@ -1,10 +1,10 @@
 //! What an image of an engine declares. An engine reads a configuration only with the whole image,
 //! so a missing one is pulled. That is done by its digest, which moves no tag.
 
-use pontoon_runtime::internal::ImageDetails;
+use pontoon_runtime::internal::{ImageDetails, LoadedImages as _};
 use pontoon_runtime::{ImageRequest, PullPolicy, RuntimeError};
 
-use super::{Delegated, Engine, Kept};
+use super::{Delegated, Engine, Kept, locally};
 use crate::image::Digest;
 use crate::images::refusal::{absent, remark, unavailable};
 use crate::images::{NEVER_ABSENT, declarations, read, store};
@@ -20,6 +20,9 @@ impl<E: Engine> Delegated<E> {
     ) -> Result<ImageDetails, RuntimeError> {
         let name = read(&request.image)?;
         let logins = store::logins(&request.logins, self.logins.as_deref()).await?;
+        if request.policy != PullPolicy::Always && self.own.has(&request.image).await? {
+            return self.own.inspect(&locally(&request.image)).await;
+        }
         if request.policy != PullPolicy::Always
             && let Some(kept) = self.engine.find(&name).await?
             && self.permits(&name.place(), &kept, &logins)?

@@ -1,4 +1,5 @@
-//! The loaded images of an engine.
+//! The loaded images of a runtime with an engine: those of the node's library, and those that other
+//! users of the engine, or release 0.3.0, have left only there.
 
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -7,13 +8,13 @@ use pontoon_runtime::internal::{
     ImageArchive, ImageDetails, LoadedImage, LoadedImages, NameConflict,
 };
 use pontoon_runtime::{ImageRequest, RuntimeError};
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::{Arc, Weak};
 
-use super::{Delegated, Engine, grant};
-use crate::archive::single::SingleImage;
+use super::{Delegated, Engine, is_copy};
 use crate::image::Digest;
-use crate::images::refusal::{absent, refuse_archive, unavailable};
+use crate::images::refusal::{absent, unavailable};
 use crate::images::{NOT_LOADED, read, second_name};
 use crate::reference::{Reference, Version};
 
@@ -23,9 +24,11 @@ impl<E: Engine> Delegated<E> {
             return Ok(None);
         };
         let place = name.place();
-        // Other users of the engine pull too, and leave no grant.
+        // Other users of the engine pull too, and leave no grant. With containerd's image store, each
+        // image has its id as a digest, so that tells nothing of a registry.
+        let has_registry = kept.target.as_ref().is_some_and(|it| *it != kept.id);
         let is_pulled = self.cache.has(name, &kept.id)
-            || (kept.target.is_some() && !self.grants.knows(&place, &kept.id));
+            || (has_registry && !self.grants.knows(&place, &kept.id));
         Ok((!is_pulled && self.permits(&place, &kept, &[])?).then_some(kept.id))
     }
 }
@@ -33,10 +36,15 @@ impl<E: Engine> Delegated<E> {
 #[async_trait]
 impl<E: Engine> LoadedImages for Delegated<E> {
     async fn loaded(&self) -> Result<Vec<LoadedImage>, RuntimeError> {
-        let mut found = Vec::new();
-        for name in self.engine.names().await? {
-            if let Some(id) = self.loaded_id(&name).await? {
-                let (name, digest) = (name.to_string(), id.to_string());
+        let mut found = self.own.loaded().await?;
+        let own = BTreeSet::from_iter(found.iter().map(|it| it.name.clone()));
+        for reference in self.engine.names().await? {
+            let name = reference.to_string();
+            if !own.contains(&name)
+                && !is_copy(&name)
+                && let Some(id) = self.loaded_id(&reference).await?
+            {
+                let digest = id.to_string();
                 found.push(LoadedImage { name, digest });
             }
         }
@@ -44,10 +52,13 @@ impl<E: Engine> LoadedImages for Delegated<E> {
     }
 
     async fn has(&self, name: &str) -> Result<bool, RuntimeError> {
-        Ok(self.engine.find(&read(name)?).await?.is_some())
+        Ok(self.own.has(name).await? || self.engine.find(&read(name)?).await?.is_some())
     }
 
     async fn export(&self, image: &LoadedImage) -> Result<ImageArchive, RuntimeError> {
+        if self.own.has(&image.name).await? {
+            return self.own.export(image).await;
+        }
         let (name, engine) = (read(&image.name)?, Arc::clone(&self.engine));
         let id = self.loaded_id(&name).await?;
         let Some(id) = id.filter(|it| it.as_str() == image.digest) else {
@@ -75,6 +86,10 @@ impl<E: Engine> LoadedImages for Delegated<E> {
         let Version::Tag(tag) = second.version() else {
             return Ok(());
         };
+        if self.own.has(&image.name).await? {
+            self.own.add_name(image, name).await?;
+            return self.name_in_engine(name).await;
+        }
         if self.loaded_id(&first).await?.as_ref() != Some(&digest) {
             return Err(absent(&image.name, NOT_LOADED));
         }
@@ -91,19 +106,21 @@ impl<E: Engine> LoadedImages for Delegated<E> {
         archive: ImageArchive,
         conflict: NameConflict,
     ) -> Result<(), RuntimeError> {
-        let name = read(&image.name)?;
-        let before = self.loaded().await?;
-        let single = SingleImage::receive(archive, &self.state, &name, &image.digest).await;
-        let archive = single.map_err(refuse_archive)?.repack().await;
-        let _alone = self.cache.loading.write().await;
+        let loading = self.cache.loading.read().await;
         if conflict == NameConflict::Keep && self.has(&image.name).await? {
             return Ok(());
         }
-        crate::images::check_not_reloaded(image, &before, &self.loaded().await?)?;
-        self.cache.forget(&name).map_err(unavailable)?;
-        self.engine.load(archive.map_err(refuse_archive)?).await?;
-        let kept = self.find(&image.name).await?;
-        grant(&self.grants, &name, &kept.id, None)
+        self.own.receive(image, archive, conflict).await?;
+        self.name_in_engine(&image.name).await?;
+        // The cluster counts the copies of an image that came from an engine by the engine's id.
+        if !self.own.loaded().await?.contains(image)
+            && self.find(&image.name).await?.id.as_str() == image.digest
+        {
+            self.forget_own(&image.name).await?;
+        }
+        drop(loading);
+        self.collect().await;
+        Ok(())
     }
 }
 

@@ -41,6 +41,12 @@ const KERNEL_OPTIONS: [(&str, &str); 6] = [
 /// `PIDFD_NONBLOCK` came in 5.10, close_range(2) in 5.9 and openat2(2) in 5.6.
 const OLDEST_KERNEL: (u32, u32) = (5, 12);
 
+/// The first version whose grammar has all of the node's rules.
+const OLDEST_NFT: [u32; 3] = [1, 0, 2];
+
+/// The links that a node makes: their option of the kernel, and the words for `ip link add NAME type`.
+const LINKS: [(&str, &str); 2] = [("VETH", "veth"), ("VXLAN", "vxlan id 1 dstport 4789")];
+
 /// `TMPFS_MAGIC` of statfs(2).
 const TMPFS: rustix::fs::FsWord = 0x0102_1994;
 
@@ -141,11 +147,19 @@ fn kernel(findings: &mut Findings) {
     let release = read("/proc/sys/kernel/osrelease").unwrap_or_default();
     let release = release.trim();
     kernel_version(release, findings);
-    match read(&format!("/boot/config-{release}")).or_else(|| output("zcat", &["/proc/config.gz"]))
-    {
-        Some(options) => kernel_options(&options, findings),
-        None => findings.warning("kernel", Check::kernel_not_checked(release)),
+    let options =
+        read(&format!("/boot/config-{release}")).or_else(|| output("zcat", &["/proc/config.gz"]));
+    if options.is_none() {
+        findings.warning("kernel", Check::kernel_not_checked(release));
     }
+    // Only root gets a network namespace. It ends with its command.
+    let try_ip = |words: &str| {
+        let words = Vec::from_iter(["--net", "ip", "link"].into_iter().chain(words.split(' ')));
+        output("unshare", &words).is_some()
+    };
+    let may_try = try_ip("show");
+    let refuses = |kind: &str| may_try && !try_ip(&format!("add probe type {kind}"));
+    kernel_options(options.as_deref(), refuses, findings);
     let unified = read("/sys/fs/cgroup/cgroup.controllers").unwrap_or_default();
     for controller in ["cpu", "memory", "pids"] {
         if !unified.split_whitespace().any(|name| name == controller)
@@ -154,8 +168,9 @@ fn kernel(findings: &mut Findings) {
             findings.warning("kernel", Check::cgroup_off(controller));
         }
     }
-    if output("nft", &["--version"]).is_none() {
-        findings.problem("kernel", Check::NftMissing);
+    match output("nft", &["--version"]) {
+        Some(banner) => nft_version(&banner, findings),
+        None => findings.problem("kernel", Check::NftMissing),
     }
     findings.otherwise("kernel", Check::kernel_supported(release));
 }
@@ -172,10 +187,26 @@ fn kernel_version(release: &str, findings: &mut Findings) {
     }
 }
 
-fn kernel_options(options: &str, findings: &mut Findings) {
+/// `banner` has the form `nftables v1.0.6 (Lester Gooch #5)`.
+fn nft_version(banner: &str, findings: &mut Findings) {
+    let word = banner.split_whitespace().nth(1).unwrap_or_default();
+    let version = word.trim_start_matches('v');
+    let numbers = Vec::from_iter(version.split('.').map_while(|it| it.parse::<u32>().ok()));
+    if !numbers.is_empty() && numbers.as_slice() < OLDEST_NFT.as_slice() {
+        let needed = OLDEST_NFT.map(|it| it.to_string()).join(".");
+        findings.problem("kernel", Check::nft_too_old(version, needed));
+    }
+}
+
+/// A distribution may build a module, and not install it. So links are tried as well.
+fn kernel_options(options: Option<&str>, refuses: impl Fn(&str) -> bool, findings: &mut Findings) {
     for (option, lack) in KERNEL_OPTIONS {
-        if !options.contains(&format!("CONFIG_{option}=")) {
+        let link = LINKS.iter().find(|it| it.0 == option);
+        if options.is_some_and(|it| !it.contains(&format!("CONFIG_{option}="))) {
             findings.warning("kernel", Check::kernel_option_missing(option, lack));
+        } else if link.is_some_and(|it| refuses(it.1)) {
+            let module = option.to_lowercase();
+            findings.warning("kernel", Check::kernel_module_missing(module, lack));
         }
     }
 }
@@ -217,6 +248,25 @@ fn sync_time(directory: &Path) -> std::io::Result<Duration> {
 mod tests {
     use super::super::Verdict;
     use super::*;
+
+    #[test]
+    fn an_old_nft_is_a_problem() {
+        for (version, count) in [("0.9.8", 1), ("1.0.1", 1), ("1.0.2", 0), ("1.0.10", 0)] {
+            let mut findings = Findings::default();
+            nft_version(&format!("nftables v{version} (Name)"), &mut findings);
+            assert_eq!(findings.0.len(), count, "{version}");
+        }
+    }
+
+    #[test]
+    fn a_module_that_is_built_and_not_installed_is_named() {
+        let built = String::from_iter(KERNEL_OPTIONS.map(|it| format!("CONFIG_{}=m\n", it.0)));
+        for (missing, count) in [("vxlan", 1), ("other", 0)] {
+            let mut findings = Findings::default();
+            kernel_options(Some(&built), |it| it.starts_with(missing), &mut findings);
+            assert_eq!(findings.0.len(), count);
+        }
+    }
 
     #[test]
     fn a_kernel_without_the_system_calls_of_containers_is_a_problem() {
