@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::{Service, ServiceSpec, ServiceStatus};
 use pontoon_api::{Resource as _, pool};
 use pontoon_routes::Port;
 use pontoon_routes::tenancy::{Excuse, Record};
-use pontoon_state::{DecodeError, Object, Summary, View, level};
+use pontoon_state::{DecodeError, Key, Object, Summary, View, Write, level};
 use pontoon_types::internal::suggest;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -182,11 +182,15 @@ pub fn excuse(service: &Value, subject: &str, ports: &BTreeSet<Port>) -> Record 
     ))
 }
 
+fn excuse_key(service: &Value, subject: &str) -> Key {
+    super::key(&Excuse::record_name(meta_text(service, "uid"), subject))
+}
+
 /// The ports that a record gives a service.
 #[must_use]
 pub fn excused(view: &View, service: &Value, subject: &str) -> BTreeSet<Port> {
-    let key = super::key(&Excuse::record_name(meta_text(service, "uid"), subject));
-    let excuse = view.get(&key).and_then(|it| Excuse::read(&it.json));
+    let stored = view.get(&excuse_key(service, subject));
+    let excuse = stored.and_then(|it| Excuse::read(&it.json));
     let uses = excuse.iter().flat_map(|excuse| &excuse.uses);
     uses.filter_map(|text| {
         let (number, protocol) = text.split_once('/').unwrap_or((text.as_str(), "TCP"));
@@ -276,24 +280,46 @@ pub(crate) fn client_side_manifest(review: &Review<'_>, service: &Value) -> Opti
 }
 
 impl Draft<'_> {
-    /// Records the ports that a write has [`granted`].
+    /// Records the ports that a write has [`granted`]. A port that the service gives up loses its grant.
     pub(crate) fn permit_ports(
         &mut self,
         review: &Review<'_>,
         service: &Value,
     ) -> Result<(), VerbError> {
         let view = self.view;
-        if !review.writes_kind::<Service>() || review.request.origin != Origin::Client {
+        if !review.writes_kind::<Service>()
+            || review.request.origin != Origin::Client
+            || level::of(view) < level::TENANTS
+        {
             return Ok(());
         }
-        let mut ports = granted(review, service);
-        if ports.is_empty() || level::of(view) < level::TENANTS {
-            return Ok(());
+        for (subject, mut ports) in [
+            (PERMITTED, granted(review, service)),
+            (OLDER, BTreeSet::new()),
+        ] {
+            let before = excused(view, service, subject);
+            // A server of an earlier release does not revoke.
+            let kept = &balanced(service) & &balanced(review.old.unwrap_or(service));
+            ports.extend(&before & &kept);
+            if ports == before {
+                continue;
+            }
+            if ports.is_empty() {
+                let key = excuse_key(service, subject);
+                self.transaction.writes.push(Write::Delete(key));
+            } else {
+                self.put_traffic_record(&excuse(service, subject, &ports).object())?;
+            }
         }
-        ports.extend(excused(view, service, PERMITTED));
-        let record = excuse(service, PERMITTED, &ports);
-        self.put_traffic_record(&record.object()).map(drop)
+        Ok(())
     }
+}
+
+/// The ports of a service of the type LoadBalancer.
+fn balanced(service: &Value) -> BTreeSet<Port> {
+    let spec: ServiceSpec = outline::spec(service);
+    let is_balancer = spec.type_.as_deref() == Some("LoadBalancer");
+    listed(spec).filter(|_| is_balancer).collect()
 }
 
 /// Whether a service comes from a backup or an export, and was not on the nodes there. An

@@ -163,6 +163,22 @@ fn a_service_gets_a_port_of_the_gateway_only_by_an_administrators_word() {
 }
 
 #[test]
+fn a_port_that_a_service_gives_up_is_no_longer_granted() {
+    let port = |number: u16| json!([{"port": number}]);
+    for (field, away, back) in [
+        ("/spec/type", json!("NodePort"), json!("LoadBalancer")),
+        ("/spec/ports", port(81), port(80)),
+    ] {
+        let (cluster, web) = (two_teams(), balancer("shop/web", 80));
+        assert!(!cluster.is_refused(&cluster.add(Administrator, &web)));
+        cluster.set(Administrator, &web, field, away).unwrap();
+        cluster.add(Administrator, &ingress("bank/site", "web"));
+        let again = cluster.set(Ann, &web, field, back).unwrap();
+        assert!(cluster.is_refused(&again), "{field}");
+    }
+}
+
+#[test]
 fn what_an_administrator_installs_takes_no_port_from_a_site() {
     let cluster = two_teams();
     let earlier = cluster.add(Administrator, &balancer("shop/earlier", 80));

@@ -42,6 +42,14 @@ pub(super) fn find(
     if is_machine {
         let inside = wanted.iter().filter(|it| NODE_PORTS.contains(&it.number()));
         taken.extend(inside.map(|port| (*port, "the range of node ports".to_owned())));
+        if !ports::are_open_to(view, &own.namespace) {
+            let served = wanted.iter().filter(|it| ports::has_sites(view, **it));
+            let holder = format!(
+                "the gateway's sites, unless an administrator runs {}",
+                ports::advice(&own.namespace)
+            );
+            taken.extend(served.map(|port| (*port, holder.clone())));
+        }
     }
     let name = |key: &Key| format!("service {}/{}", key.namespace, key.name);
     let grants = Grants::of(view);

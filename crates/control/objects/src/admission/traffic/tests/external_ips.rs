@@ -1,4 +1,4 @@
-use super::{balancer, service, two_teams};
+use super::{balancer, ingress, service, two_teams};
 use crate::fields::Mode;
 use crate::tests::Who::{Administrator, Ann};
 use crate::tests::{Cluster, object, target};
@@ -76,6 +76,7 @@ fn nobody_grants_what_is_in_use() {
     let node = json!({"spec": {"podCIDR": "10.1.0.0/24"}, "status": {"addresses": [{"type": "InternalIP", "address": NODE}]}});
     cluster.add(Administrator, &object("Node", "n1", node));
     cluster.add(Administrator, &external("bank/git", OUTSIDE, 22));
+    cluster.add(Administrator, &ingress("bank/site", "web"));
     let db = cluster.add(Ann, &balancer("bank/db", 5432));
     let given = json!({"ingress": [{"ip": NODE}]});
     cluster
@@ -85,6 +86,7 @@ fn nobody_grants_what_is_in_use() {
         (OUTSIDE, 22, "service bank/git"),
         (OUTSIDE, 6443, "the servers"),
         (NODE, 22, "SSH"),
+        (NODE, 80, "the gateway's sites"),
         (NODE, 10_250, "the nodes' metrics"),
         (NODE, 30_080, "the range of node ports"),
         (NODE, 5432, "service bank/db"),
