@@ -12,7 +12,7 @@ use super::error_rate::{Traffic, Verdict};
 use super::rollout::resolve;
 use super::{Revisions, Rollout, Set};
 use crate::clock;
-use crate::controller::{Plan, PlanError};
+use crate::controller::{Intent, Plan, PlanError};
 use crate::limits::ERROR_RATE_WATCH_SECONDS;
 use crate::pod;
 use crate::workload::count;
@@ -80,6 +80,15 @@ impl Rollout<'_> {
             self.mark(plan, good, None)?;
             return Ok(None);
         };
+        // `kubectl rollout undo` would take the last of these for the way back.
+        let between = good.revision()..revisions.new.map_or(0, Set::revision);
+        for set in revisions.old.iter().filter(|it| it.has_failed()) {
+            let is_idle = set.actual() == 0 && set.desired() == 0 && !set.object.meta.deleting;
+            if is_idle && between.contains(&set.revision()) {
+                plan.writes.push(Intent::delete(&set.object));
+                return Ok(None);
+            }
+        }
         let is_superseded = |new: &&Set| new.annotation(STANDING) == Some(SUPERSEDED);
         if let Some(new) = revisions.new.filter(is_superseded) {
             self.mark(plan, Some(new), None)?;

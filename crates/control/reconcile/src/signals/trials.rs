@@ -164,16 +164,20 @@ fn after_two_bad_versions_the_previous_revision_is_the_good_one() {
     cluster.edit(DEPLOYMENTS, Part::Main, |web| {
         web["spec"]["revisionHistoryLimit"] = 10.into()
     });
-    for bad in ["j", "k"] {
-        cluster.set_image(bad);
-        cluster.report(bad, false, 1);
-    }
-    let sets = cluster.view.list("replicasets.apps", None);
-    let mut kept = Vec::from_iter(sets.map(|set| {
-        set.value().unwrap()["spec"]["template"]["spec"]["containers"][0]["image"].to_string()
-    }));
-    kept.sort();
-    assert_eq!(kept, [r#""i""#, r#""k""#]);
+    let kept = |cluster: &Cluster| {
+        let sets = cluster.view.list("replicasets.apps", None);
+        let mut images = Vec::from_iter(sets.map(|set| {
+            set.value().unwrap()["spec"]["template"]["spec"]["containers"][0]["image"].to_string()
+        }));
+        images.sort();
+        images.concat().replace('"', "")
+    };
+    cluster.set_image("j");
+    cluster.report("j", false, 1);
+    cluster.set_image("k");
+    assert_eq!(kept(&cluster), "ik", "during the second trial");
+    cluster.report("k", false, 1);
+    assert_eq!(kept(&cluster), "ik");
     assert_eq!(cluster.images(), "iiii");
 }
 
