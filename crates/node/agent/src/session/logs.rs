@@ -77,6 +77,8 @@ pub(crate) struct Reader {
     inode: Option<u64>,
     line: Vec<u8>,
     left: Option<u64>,
+    /// Of a tail that does not follow. The container may write more meanwhile.
+    lines_left: Option<u64>,
     /// A line whose pieces have not all been seen goes on without its time.
     inside_line: bool,
     /// Rotation has deleted the file that is read, and perhaps those after it.
@@ -143,6 +145,7 @@ impl Reader {
         next_files.reverse();
         let mut reader = Self {
             left: options.limit_bytes,
+            lines_left: options.tail_lines.filter(|_| follow.is_none()),
             options,
             path,
             next_files,
@@ -177,7 +180,7 @@ impl Reader {
     pub(crate) async fn next(&mut self) -> io::Result<Option<Bytes>> {
         let mut chunk = BytesMut::new();
         loop {
-            if self.left == Some(0) {
+            if self.left == Some(0) || self.lines_left == Some(0) {
                 return Ok(some(chunk));
             }
             let whole = self.line.ends_with(b"\n") || self.read_line().await?;
@@ -242,6 +245,7 @@ impl Reader {
         chunk.extend_from_slice(entry.text);
         if !entry.partial {
             chunk.extend_from_slice(b"\n");
+            self.lines_left = self.lines_left.map(|it| it.saturating_sub(1));
         }
         self.inside_line = entry.partial;
         self.apply_limit(chunk, before);

@@ -65,6 +65,14 @@ async fn lines_are_read_across_rotated_files_in_order() {
     );
     assert_eq!(all(&path, tail(0)).await, "");
     assert_eq!(all(&path, tail(99)).await.lines().count(), 7);
+
+    let mut overtaken = Reader::begin(path.clone(), tail(1), None).await.unwrap();
+    let roomy = Rotation {
+        file_bytes: 1 << 20,
+        ..SMALL
+    };
+    write(&path, roomy, 7..8);
+    assert_eq!(read_to_end(&mut overtaken).await, "line 6\n");
 }
 
 #[tokio::test]
