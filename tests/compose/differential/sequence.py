@@ -20,7 +20,8 @@ x-base: &base {image: "@IMAGE@:plain", restart: unless-stopped}
 services:
   app:
     <<: *base
-    build: .
+    # The table's row "`up`, `down`, `stop`": two tags of one image would replace no pod.
+    build: {context: ., args: {TAG: "${TAG}"}}
     image: example.test/@NAME@:${TAG}
     command: serve @NAME@/app
     environment: {VALUE: "${VALUE}"}
@@ -31,12 +32,12 @@ services:
 volumes: {files: {}, rows: {}}
 """
 EXTRA = 'services: {extra: {image: "@IMAGE@:plain", command: serve @NAME@/extra, restart: unless-stopped}}\n'
-START = {".env": "TAG=v1\nVALUE=first\n", "conf": "first\n", "code": "first\n", "Dockerfile": f"FROM {IMAGE}:plain\nCOPY code /\n"}
+START = {".env": "TAG=v1\nVALUE=first\n", "conf": "first\n", "code": "first\n", "Dockerfile": f"FROM {IMAGE}:plain\nARG TAG\nENV TAG=$TAG\nCOPY code /\n"}
 
 COMMANDS = (
     "up", "up", "up db", "up --build", "up --force-recreate", "up -V app", "up --remove-orphans", "up --no-recreate",
     "compose stop", "compose stop app", "compose start", "compose restart", "compose restart app",
-    "compose down", "compose down -v", "compose rm -fsv app", "compose build >&2",
+    "compose down", "compose down -v", "compose rm -fsv app >&2", "compose build >&2",
     "compose run --rm -T task sh -c 'echo $0 >>/data/rows; cat /data/rows' $PHASE",
     "echo $PHASE >sent; compose cp sent app:/files/sent >&2",
     "compose cp db:/data/rows got >&2; cat got",
@@ -50,7 +51,7 @@ EDITS = (
     "if [ -e compose.override.yaml ]; then rm compose.override.yaml; else cp extra compose.override.yaml; fi",
 )
 PROBES = {
-    "settings": "cat /conf /code; variables | grep VALUE",
+    "settings": "cat /conf /code; variables | grep -e VALUE -e TAG",
     "files": "keep /files/log; cat /files/sent 2>/dev/null || true",
     "layer": "keep /layer",
     "anonymous": "keep /anonymous/log",

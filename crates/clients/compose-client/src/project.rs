@@ -78,7 +78,7 @@ pub struct Project {
     unread_images: BTreeSet<String>,
     demands_images: bool,
     /// By service, why its image could not be had.
-    missing_images: BTreeMap<String, String>,
+    missing_images: BTreeMap<String, std::sync::Arc<pontoon_client::ClientError>>,
     /// The project's workloads in the cluster.
     running: Vec<Value>,
     /// By kind and name, the workloads of which the account cannot tell whether they exist.

@@ -58,10 +58,13 @@ pub mod internal {
     };
     pub use crate::model::{CommandChoices, discovery::find_files, own_volumes::OwnVolumes};
     pub use crate::port_nodes::PortNodes;
+    pub use crate::render::have_one_source;
     pub use crate::resume::Rerun;
     pub use crate::running::{built_repository, tagged_services};
     pub use crate::secret_versions::SecretVersions;
-    pub use crate::service_state::{Health, ServiceState, restart_patch, start_patch, stop_patch};
+    pub use crate::service_state::{
+        Health, ServiceState, renewal_patch, restart_patch, start_patch, stop_patch,
+    };
     pub use crate::stored::{ContainerData, StoredProject};
 }
 

@@ -43,6 +43,7 @@ use crate::secret_versions::SecretVersions;
 use crate::stored::StoredProject;
 use crate::{Machine, Model, units::label};
 pub use build::Build;
+pub use files::have_one_source;
 use k8s_openapi::api::core::v1::{Container, PodSpec};
 pub(crate) use placement::GROUP_LABEL;
 use pontoon_types::internal::memory_of;

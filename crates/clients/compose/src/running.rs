@@ -24,6 +24,8 @@ pub fn built_images(running: &[Value]) -> BTreeMap<String, String> {
     Object::by_age(running).iter().filter_map(built).collect()
 }
 
+/// On a template: a digest of what must replace the pods and is not in the template, such as Secrets.
+pub(crate) const INPUTS: &str = "compose.pontoon/inputs";
 /// On a workload that runs a built image: the `image` of the file that it stands for. It begins with
 /// [`LOCAL`] if the file does not build that.
 pub(crate) const TAG: &str = "compose.pontoon/tag";

@@ -144,6 +144,16 @@ pub fn restart_patch(workload: &Value, now: &str) -> Option<Value> {
     Some(json!({"spec": {"template": {"metadata": {"annotations": annotations}}}}))
 }
 
+/// As [`restart_patch`], once the Secrets are those of `rendered`. The next apply then replaces no pod for them.
+pub fn renewal_patch(workload: &Value, rendered: &Value, now: &str) -> Option<Value> {
+    let mut patch = restart_patch(workload, now)?;
+    if let Some(annotations) = patch.pointer_mut("/spec/template/metadata/annotations") {
+        let key = crate::running::INPUTS;
+        annotations[key] = rendered["spec"]["template"]["metadata"]["annotations"][key].clone();
+    }
+    Some(patch)
+}
+
 /// Whether an object is neither being deleted nor a pod that has ended.
 pub(crate) fn is_active(metadata: &Metadata<'_>, status: &Status<'_>) -> bool {
     metadata.deletion_timestamp.is_none() && !matches!(status.phase, "Succeeded" | "Failed")

@@ -82,6 +82,7 @@ async fn look_up(
 ) -> Result<InspectedImage, VerbError> {
     let name = image_of(&pod).to_owned();
     let (mut registry, mut failures) = (query.registry(), Vec::new());
+    let mut refusal = None;
     match Box::pin(admitted(&images.store, &pod)).await {
         Ok(Some(admitted)) => pod = admitted,
         Ok(None) => {}
@@ -94,7 +95,7 @@ async fn look_up(
         Err(error) => {
             registry = RegistryUse::Never;
             pod.spec.get_or_insert_default().image_pull_secrets = None;
-            failures.push(format!("no registry is asked for a refused pod: {error}"));
+            refusal = Some(error);
         }
     }
     let pod = reduced(&pod);
@@ -128,7 +129,7 @@ async fn look_up(
         }
         return Ok(image);
     }
-    Err(VerbError::Unavailable(failures.join("; ")))
+    Err(refusal.unwrap_or_else(|| VerbError::Unavailable(failures.join("; "))))
 }
 
 /// Admission adds pull secrets, and may confine the pod. `None` while the namespace is missing.

@@ -92,6 +92,25 @@ x-test:
   files: {conf: "{{old|new}}"}
   inside: {text: cat /conf}
 ---
+name: secret-arrives-at-restart
+services:
+  app: {<<: *app, command: serve secret-arrives-at-restart/app, secrets: [word]}
+secrets: {word: {file: ./word}}
+x-test:
+  files: {word: old}
+  commands: {up: up; echo new >word; compose restart; compose exec -T app touch /later; up}
+  inside: {word: cat /run/secrets/word, layer: ls /later 2>/dev/null || echo none}
+---
+name: restart-keeps-the-secrets-of-up
+services:
+  app: {<<: *app, command: serve restart-keeps-the-secrets-of-up/app, secrets: [word], configs: [stage]}
+secrets: {word: {file: "./${STAGE:-dev}"}}
+configs: {stage: {content: "${STAGE:-dev}"}}
+x-test:
+  files: {dev: weak, prod: strong}
+  commands: {up: STAGE=prod up; compose restart, edit: STAGE=prod up, again: STAGE=prod up}
+  inside: {word: cat /run/secrets/word, stage: cat /stage}
+---
 name: projects-share-a-folder
 services:
   app: {<<: *app, volumes: ["./media:/data"]}

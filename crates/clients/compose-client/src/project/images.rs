@@ -284,14 +284,18 @@ impl Project {
         let wanted = BTreeSet::from_iter(wanted.filter_map(service_and_image).map(|it| it.0));
         let mut failures = Vec::new();
         for (service, image, _) in image_uses(&self.manifests) {
-            let why = self.missing_images.get(&service);
-            let Some(why) = why
+            let error = self.missing_images.get(&service);
+            let Some(error) = error
                 .filter(|_| services.contains(&service) && self.known(&service, &image).is_none())
             else {
                 continue;
             };
-            let name = &image.name;
+            let (name, why) = (&image.name, &reason(error));
             if wanted.contains(&service) && !deployed.contains(&(service.clone(), name.clone())) {
+                if error.reason() == Some("Forbidden") {
+                    let message = format!("{service} is refused, so nothing was changed: {why}");
+                    return Err(refused(image.at.says(message)));
+                }
                 failures.push(
                     image
                         .at
@@ -421,7 +425,9 @@ impl Project {
                         "the image {name} is unknown, so a restart of {service} could lose the data of its VOLUME; apply again when this is fixed: {why}"
                     ))));
                 } else if self.demands_images && !is_older_server(error) {
-                    self.missing_images.entry(service).or_insert(why);
+                    self.missing_images
+                        .entry(service)
+                        .or_insert_with(|| Arc::clone(error));
                     continue;
                 } else {
                     unknown(name, &why)

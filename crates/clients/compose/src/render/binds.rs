@@ -131,7 +131,7 @@ impl<'a> Renderer<'a> {
     }
 
     /// The same wherever the project's directory is.
-    fn volume_name(&self, path: &Path) -> String {
+    pub(super) fn volume_name(&self, path: &Path) -> String {
         let mut parents = self
             .model
             .directory

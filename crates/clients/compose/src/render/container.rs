@@ -95,7 +95,7 @@ impl<'a> Renderer<'a> {
         if data.is_empty() {
             return Ok(());
         }
-        self.secret(draft, draft.service, &secret, &data)
+        self.secret(draft, draft.service, &secret, &data, None)
     }
 }
 

@@ -12,6 +12,7 @@ use crate::node::{Node, Result};
 use crate::units::{digest, label, unique_label};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use k8s_openapi::api::core::v1::{KeyToPath, SecretVolumeSource, Volume};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_types::internal::suggest;
 use pontoon_types::internal::volume_annotations::FILE_OWNERS;
 use serde_json::{Value, json};
@@ -29,6 +30,18 @@ const PUBLIC: FileAccess = FileAccess {
 /// The key of a single file.
 const SINGLE: &str = "content";
 
+/// On the Secret of a secret or config: stands for the path of its file.
+const FILE: &str = "compose.pontoon/file";
+
+/// Whether two Secrets of one name are copies of the same path, which Docker would have mounted. Other
+/// compose files or variables can give that name to another file, or to a text.
+pub fn have_one_source(stored: &ObjectMeta, rendered: &ObjectMeta) -> bool {
+    let [stored_file, file] = [stored, rendered].map(|it| it.annotations.as_ref()?.get(FILE));
+    // The name of a bind mount's copy is made of its path, and has no dot.
+    let is_bind = rendered.name.as_ref().is_some_and(|it| !it.contains('.'));
+    is_bind || (file.is_some() && file == stored_file)
+}
+
 impl Renderer<'_> {
     pub(super) fn secret(
         &mut self,
@@ -36,6 +49,7 @@ impl Renderer<'_> {
         from: &Node,
         name: &str,
         data: &BTreeMap<String, Vec<u8>>,
+        file: Option<&Path>,
     ) -> Result<()> {
         let data = Value::from_iter(
             data.iter()
@@ -47,6 +61,9 @@ impl Renderer<'_> {
             None => data_digest,
         };
         draft.inputs += &version;
+        if let Some(file) = file {
+            secret["metadata"]["annotations"][FILE] = json!(self.volume_name(file));
+        }
         self.add(from, "Secret", name, secret)
     }
 
@@ -132,7 +149,8 @@ impl Renderer<'_> {
             items.push(item(&key, &path, mode));
             data.insert(key, bytes);
         }
-        self.secret(draft, from, name, &data)?;
+        let file = from.get("file").and_then(|it| it.text().ok());
+        self.secret(draft, from, name, &data, file.map(Path::new))?;
         Ok((secret_volume(volume, name, items), SINGLE.to_owned()))
     }
 

@@ -69,7 +69,7 @@ impl Draft<'_> {
             container["lifecycle"] = json!(self.lifecycle);
         }
         pod["containers"] = json!([container]);
-        self.annotations["compose.pontoon/inputs"] = json!(digest(&self.inputs));
+        self.annotations[crate::running::INPUTS] = json!(digest(&self.inputs));
         json!({"metadata": {"labels": self.labels, "annotations": self.annotations}, "spec": pod})
     }
 }

@@ -5,18 +5,28 @@ use super::scope::{Scope, Services, template};
 use super::up;
 use crate::{console::Console, error::CliError, manifests::place_composed};
 use k8s_openapi::api::core::v1::{PodTemplateSpec, Secret};
-use pontoon_compose::internal::{Rerun, service_of};
+use pontoon_compose::internal::{Rerun, have_one_source, service_of};
 use pontoon_compose_client::internal::{ImageLookup, Sources};
 use serde::Deserialize as _;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Updates the copies that these services mount. Gives the services that need new pods to see that.
+/// What a restart has to do about edited files.
+#[derive(Debug, Default)]
+pub(super) struct Renewal {
+    /// Those that need new pods to see a change.
+    pub services: Services,
+    /// Their workloads as the files have them, unless another Secret waits for an `up`.
+    pub rendered: BTreeMap<String, Value>,
+}
+
+/// Updates the copies that these services mount.
 pub(super) async fn refresh(
     scope: &Scope<'_>,
     console: &mut Console,
     sources: &Sources,
     services: &Services,
-) -> Result<Services, CliError> {
+) -> Result<Renewal, CliError> {
     let mut users = BTreeMap::<String, Services>::new();
     for workload in scope.workloads(services).await? {
         let pod = PodTemplateSpec::deserialize(template(&workload.value)).ok();
@@ -29,30 +39,50 @@ pub(super) async fn refresh(
         }
     }
     if users.is_empty() {
-        return Ok(Services::new());
+        return Ok(Renewal::default());
     }
     if sources.is_empty() || sources.may_be_unrelated() {
         console.note("note: copied files stay as they are. To bring edits along, name the compose file with -f");
-        return Ok(Services::new());
+        return Ok(Renewal::default());
     }
     let (session, mut renewed, mut changed) = (scope.session, Services::new(), Vec::new());
-    let project = sources
-        .project(session, console, ImageLookup::Recorded, Rerun::Nothing)
-        .await?;
+    let project = sources.project(session, console, ImageLookup::Recorded, Rerun::Nothing);
+    let project = match project.await {
+        Ok(project) => project,
+        Err(error) => {
+            console.note(&format!("Warning: copied files stay as they are: {error}"));
+            return Ok(Renewal::default());
+        }
+    };
     let secrets = session.builtin("secrets");
+    let (mut rendered, mut is_complete) = (BTreeMap::new(), true);
     for object in project.objects() {
         let Ok(next) = Secret::deserialize(&object.0) else {
+            if let Some(service) = service_of(&object.0).filter(|_| template(&object.0).is_object())
+            {
+                rendered.insert(service.to_owned(), object.0.clone());
+            }
             continue;
         };
-        let Some((name, services)) = next.metadata.name.and_then(|it| users.get_key_value(&it))
-        else {
+        let name = next.metadata.name.clone().unwrap_or_default();
+        let stored = Box::pin(session.get_in(&secrets, &scope.namespace, &name)).await;
+        let Some(services) = users.get(&name) else {
+            let stored = stored.ok().and_then(|it| it.typed::<Secret>().ok());
+            is_complete &= stored.is_some_and(|it| it.data == next.data);
             continue;
         };
-        let stored = Box::pin(session.get_in(&secrets, &scope.namespace, name));
+        let stored = stored?.typed::<Secret>()?;
         let (old, new) = (
-            stored.await?.typed::<Secret>()?.data.unwrap_or_default(),
+            stored.data.unwrap_or_default(),
             next.data.unwrap_or_default(),
         );
+        if old != new && !have_one_source(&stored.metadata, &next.metadata) {
+            console.note(&format!(
+                "Warning: the Secret {name} stays as it is, because it may be of other files or variables than these. Only `pontoon compose up` changes it"
+            ));
+            is_complete = false;
+            continue;
+        }
         if BTreeSet::from_iter(old.keys()) != BTreeSet::from_iter(new.keys()) {
             return Err(CliError::hinted(
                 format!(
@@ -74,5 +104,9 @@ pub(super) async fn refresh(
             "note: {key} gets new pods, because a copied file has changed."
         ));
     }
-    Ok(renewed)
+    rendered.retain(|service, _| is_complete && renewed.contains(service));
+    Ok(Renewal {
+        services: renewed,
+        rendered,
+    })
 }

@@ -6,7 +6,7 @@ use super::{copies, hold, in_place};
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError, exit};
 use pontoon_compose::internal::{
-    Rerun, restart_patch, service_of, start_patch, stop_patch, unchecked_services,
+    Rerun, renewal_patch, restart_patch, service_of, start_patch, stop_patch, unchecked_services,
 };
 use pontoon_compose_client::internal::{ImageLookup, MoveInOptions, Sources};
 use pontoon_operations::internal::Session;
@@ -84,19 +84,26 @@ impl RestartArgs {
     ) -> Result<u8, CliError> {
         let scope = Scope::open(session, console, sources).await?;
         let mut services = scope.choose(&self.stop.services)?;
+        // Docker fails only at `start`.
+        if scope.workloads(&services).await?.is_empty() {
+            console.note("Warning: none of these services exists, so nothing restarts");
+            return Ok(exit::OK);
+        }
         Box::pin(check(&scope, console, sources, &services)).await?;
         if !self.no_deps {
             scope.graph.add_restarted(&mut services);
         }
         spare_unchecked(&scope, &services).await?;
         let renewed = Box::pin(copies::refresh(&scope, console, sources, &services)).await?;
-        let kept = &services - &renewed;
+        let kept = &services - &renewed.services;
         let restart = in_place::restart(&scope, console, &kept, self.stop.timeout, |_| true);
         Box::pin(restart).await?;
         let now = session.now().to_string();
         patch(&scope, console, &services, "Restarting", |it| {
-            if in_place::is_possible(template(it)) && !belongs(it, &renewed) {
+            if in_place::is_possible(template(it)) && !belongs(it, &renewed.services) {
                 start_patch(it)
+            } else if let Some(rendered) = service_of(it).and_then(|it| renewed.rendered.get(it)) {
+                renewal_patch(it, rendered, &now)
             } else {
                 restart_patch(it, &now)
             }

@@ -49,8 +49,13 @@ impl Plan<'_> {
         let planned = service.mounts.get(target);
         let volume = engine.volumes.get(&mount.name);
         let mut transfers = self.copies.iter().chain(&self.kept);
+        let claim = planned.and_then(|it| it.claim.as_deref());
         // An anonymous volume without a PVC is judged when the image's VOLUME is known.
-        if volume.is_some_and(|own| transfers.any(|it| it.volume.name == own.name)) {
+        if let Some(own) = volume
+            && transfers.any(|it| {
+                it.volume.name == own.name && (own.is_anonymous() || it.claim.as_deref() == claim)
+            })
+        {
             return None;
         }
         let (source, path) = (
@@ -67,7 +72,6 @@ impl Plan<'_> {
         });
         // Secrets and configs are read-only mounts in Docker, and copies here. A user has made the PVC
         // for a volume of a driver.
-        let claim = planned.and_then(|it| it.claim.as_deref());
         let is_replaced = (path.is_none() && !mount.is_writable)
             || (claim.is_some() && volume.is_some_and(|it| !it.is_directory()));
         if is_in_place || is_replaced {

@@ -258,6 +258,11 @@ fn a_take_over_refuses_a_mount_that_is_neither_copied_nor_used_in_place() {
             format!("'{folder}:/data'"),
             "has the volume my_shop_data",
         ),
+        (
+            named.clone(),
+            "'data:/other'".to_owned(),
+            "db would get nothing",
+        ),
         (named, String::new(), "has the volume my_shop_data"),
     ] {
         let survey = survey(&format!("volumes: [{volumes}]"), &[container(&mount)]);

@@ -66,17 +66,20 @@ impl<E: Engine> Delegated<E> {
         })
     }
 
-    /// Tries each login in turn, and then none.
+    /// Tries each login in turn, and then none. The first refusal tells most.
     async fn resolve(&self, name: &Reference, logins: Vec<Logins>) -> Result<Digest, RuntimeError> {
         let mut keyring = Keyring::new(logins);
         let logins = keyring.logins(&name.place()).await;
+        let mut first = None;
         for login in &logins {
             match self.engine.resolve(name, Some(login)).await {
-                Err(RuntimeError::ImageNotFound { .. }) => {}
+                Err(refusal @ RuntimeError::ImageNotFound { .. }) => {
+                    first = first.or(Some(refusal))
+                }
                 answer => return answer,
             }
         }
         let answer = self.engine.resolve(name, None).await;
-        answer.map_err(|error| remark(error, keyring.failures()))
+        answer.map_err(|error| remark(first.unwrap_or(error), keyring.failures()))
     }
 }
