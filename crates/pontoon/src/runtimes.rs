@@ -185,7 +185,7 @@ mod tests {
         check_complete(std::slice::from_ref(&docker), data.path()).unwrap();
         std::fs::write(sandbox.join("sandbox.json"), "{}").unwrap();
         let refusal = check_complete(std::slice::from_ref(&docker), data.path()).unwrap_err();
-        assert!(refusal.to_string().contains("`--runtime docker,process`"));
+        assert!(refusal.to_string().contains("--runtime to docker,process"));
         check_complete(&[docker, Engine::Process], data.path()).unwrap();
     }
 }

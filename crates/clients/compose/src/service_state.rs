@@ -136,22 +136,27 @@ pub fn start_patch(workload: &Value) -> Option<Value> {
 /// Takes a stop back, or else replaces the pods, except those of a Job. `now` is a time in RFC 3339.
 #[must_use]
 pub fn restart_patch(workload: &Value, now: &str) -> Option<Value> {
-    let object = Object::of(workload);
-    if is_stopped(&object) || object.kind == "Job" {
-        return start_patch(workload);
-    }
-    let annotations = json!({"kubectl.kubernetes.io/restartedAt": now});
-    Some(json!({"spec": {"template": {"metadata": {"annotations": annotations}}}}))
+    replacing(workload, &[(RESTARTED_AT, now)])
 }
 
 /// As [`restart_patch`], once the Secrets are those of `rendered`. The next apply then replaces no pod for them.
 pub fn renewal_patch(workload: &Value, rendered: &Value, now: &str) -> Option<Value> {
-    let mut patch = restart_patch(workload, now)?;
-    if let Some(annotations) = patch.pointer_mut("/spec/template/metadata/annotations") {
-        let key = crate::running::INPUTS;
-        annotations[key] = rendered["spec"]["template"]["metadata"]["annotations"][key].clone();
+    let key = crate::running::INPUTS;
+    match Object::of(rendered).spec.template.annotation(key) {
+        Some(inputs) => replacing(workload, &[(RESTARTED_AT, now), (key, inputs)]),
+        None => restart_patch(workload, now),
     }
-    Some(patch)
+}
+
+const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+
+fn replacing(workload: &Value, annotations: &[(&str, &str)]) -> Option<Value> {
+    let object = Object::of(workload);
+    if is_stopped(&object) || object.kind == "Job" {
+        return start_patch(workload);
+    }
+    let annotations = Value::from_iter(annotations.iter().copied());
+    Some(json!({"spec": {"template": {"metadata": {"annotations": annotations}}}}))
 }
 
 /// Whether an object is neither being deleted nor a pod that has ended.

@@ -9,6 +9,7 @@ use crate::Entry;
 use crate::limits::{COPIED_BYTES, COPIED_ENTRIES};
 use crate::machine::FileAccess;
 use crate::node::{Node, Result};
+use crate::object::annotate;
 use crate::units::{digest, label, unique_label};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use k8s_openapi::api::core::v1::{KeyToPath, SecretVolumeSource, Volume};
@@ -62,7 +63,7 @@ impl Renderer<'_> {
         };
         draft.inputs += &version;
         if let Some(file) = file {
-            secret["metadata"]["annotations"][FILE] = json!(self.volume_name(file));
+            annotate(&mut secret, FILE, &self.volume_name(file));
         }
         self.add(from, "Secret", name, secret)
     }

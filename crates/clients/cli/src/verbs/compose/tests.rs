@@ -335,14 +335,18 @@ async fn ls_lists_projects_without_a_file() {
 }
 
 #[tokio::test]
-async fn a_restart_brings_an_edited_secret_along_and_no_variable() {
+async fn a_restart_brings_an_edited_secret_along_but_no_other_file_and_no_variable() {
     let at = Harness::new().await;
-    let file = |text: &str| {
+    let folder = tempfile::tempdir().unwrap();
+    let file = |name: &str, text: &str| {
+        let path = folder.path().join(name);
+        std::fs::write(&path, text).unwrap();
         let keys = format!("image: db, secrets: [key], environment: {{PASSWORD: {text}}}");
-        SHOP.replace("image: db", &keys) + &format!("secrets: {{key: {{content: {text}}}}}")
+        SHOP.replace("image: db", &keys) + &format!("secrets: {{key: {{file: {path:?}}}}}")
     };
-    compose(&at, &file("old"), "up -d").await;
-    compose(&at, &file("new"), "restart").await;
+    compose(&at, &file("production", "old"), "up -d").await;
+    compose(&at, &file("production", "new"), "restart").await;
+    compose(&at, &file("development", "weak"), "restart").await;
     let data = at
         .run("get secrets -n shop -o jsonpath={.items[*].data}")
         .await

@@ -36,16 +36,16 @@ async fn a_service_gets_port_80_back_only_if_it_had_it() {
             format!("{SHOP}/services/{name}"),
         );
         stage.send(&who, &[], &post, balancer(name, 80)).await;
-        let (patch, moved) = (format!("PATCH {path}"), balancer(name, 8081));
-        stage.send(&robot(), &[], &patch, moved).await;
-        stage.undo(0).await;
-        assert_eq!(stage.is_refused_its_port(name), is_refused);
-
         // A team with a right to the status can write the first form.
         let mut entry = json!({"ports": [{"port": 80, "protocol": "TCP"}]});
         entry[if is_refused { "hostname" } else { "ip" }] = "192.0.2.1".into();
         let serve = |it: &mut Value| it["status"] = json!({"loadBalancer": {"ingress": [entry]}});
         stage.control(["services", "shop", name], serve);
+        let (patch, moved) = (format!("PATCH {path}"), balancer(name, 8081));
+        stage.send(&robot(), &[], &patch, moved).await;
+        stage.undo(0).await;
+        assert_eq!(stage.is_refused_its_port(name), is_refused);
+
         stage.delete(&path).await;
         stage.collect(|key| key.name.starts_with("excuse/")).await;
         stage.undo(0).await;
