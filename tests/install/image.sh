@@ -1,22 +1,31 @@
 #!/usr/bin/env bash
-# image.sh DIRECTORY: makes the disk of a fresh Debian 12 with systemd, and its two kernels, from this
-# machine's package sources. Needs root.
+# image.sh DIRECTORY [12|13]: makes the disk of a fresh Debian with systemd, and its kernels, from this
+# machine's package sources. Debian 13 also has Docker and containerd, switched off. Needs root.
 set -euo pipefail
-mkdir -p "${1:?usage: image.sh DIRECTORY}"
+mkdir -p "${1:?usage: image.sh DIRECTORY [12|13]}"
 cd "$1"
 rm -rf --one-file-system root disk disk.new
 
-kernels=linux-image-cloud-amd64,linux-image-6.12-cloud-amd64
+case ${2:-12} in
+  12) suite=bookworm versions=(6.1 6.12) packages=linux-image-cloud-amd64,linux-image-6.12-cloud-amd64 ;;
+  13) suite=trixie versions=(6.12) packages=linux-image-cloud-amd64,docker.io,containerd ;;
+  *) echo "Debian is 12 or 13, not $2" >&2; exit 2 ;;
+esac
 # mdadm is not needed, but its rules for udev see the arrays of replicated volumes.
 system=systemd-sysv,udev,dbus,zstd,nftables,iproute2,e2fsprogs,ca-certificates,procps,curl,mdadm
 # The machine has no network, so it is its own registry and ACME authority.
 outside=pebble,docker-registry,skopeo,busybox
 shopt -s nullglob
+sources=()
+for file in /etc/apt/sources.lis[t] /etc/apt/sources.list.d/debian.source[s]; do
+  sources+=("$PWD/${file##*/}")
+  sed "s/bookworm/$suite/g" "$file" >"${file##*/}"
+done
 # shellcheck disable=SC2016 # mmdebstrap gives the hook its $1.
-unshare --mount mmdebstrap --quiet --variant=minbase --include="$kernels,$system,$outside" --dpkgopt=force-unsafe-io \
+unshare --mount mmdebstrap --quiet --variant=minbase --include="$packages,$system,$outside" --dpkgopt=force-unsafe-io \
   --setup-hook='mkdir -p "$1/etc/apt/apt.conf.d" && cp /etc/apt/apt.conf.d/* "$1/etc/apt/apt.conf.d"' \
-  bookworm root /etc/apt/sources.lis[t] /etc/apt/sources.list.d/debian.source[s]
-rm -f root/etc/apt/{sources.list,sources.list.d/*,apt.conf.d/*} root/etc/systemd/system/*.wants/{docker-registry.service,*.timer}
+  "$suite" root "${sources[@]}"
+rm -f "${sources[@]}" root/etc/apt/{sources.list,sources.list.d/*,apt.conf.d/*} root/etc/systemd/system/*.wants/{docker*,containerd.service,*.timer}
 
 echo fresh >root/etc/hostname
 echo '127.0.0.1 localhost fresh' >root/etc/hosts
@@ -44,10 +53,12 @@ ExecStart=sh -c '/mnt/inside.sh 2>&1 | cat >/dev/ttyS1'
 END
 ln -s ../{address,drill}.service $systemd_units/multi-user.target.wants
 
-for version in 6.1 6.12; do
+for version in "${versions[@]}"; do
   cp root/boot/vmlinuz-$version.* kernel-$version
   cp root/boot/initrd.img-$version.* initramfs-$version
 done
+ln -sf "kernel-${versions[0]}" kernel
+ln -sf "initramfs-${versions[0]}" initramfs
 /sbin/mke2fs -q -t ext4 -d root disk.new 40G
 rm -rf --one-file-system root
 mv disk.new disk

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs at each boot of the fresh machine: three commands lead to HTTPS, the site survives a reboot,
-# an upgrade and `cluster reboot`, and a removal leaves nothing.
+# an upgrade and `cluster reboot`, and a removal leaves nothing. On Debian 13, each runtime then runs a pod with limits.
 set -Eeuo pipefail
 [ "$0" = /mnt/inside.sh ] || { echo "This is for the machine of run.sh" >&2; exit 2; }
 cd /root
@@ -88,6 +88,25 @@ upgrade() {
   site_answers
 }
 
+limits_hold_under_each_runtime() {
+  test "$(stat --file-system --format %T /sys/fs/cgroup)" = cgroup2fs
+  systemctl start containerd docker
+  sh /mnt/release/install.sh
+  pontoon cluster init
+  echo PONTOON_RUNTIME=process,containerd,docker >>/etc/pontoon/agent.env
+  systemctl restart pontoon-agent
+  for runtime in process containerd docker; do
+    await pontoon image load --runtime $runtime /mnt/hello.tar
+    sed "s/RUNTIME/$runtime/" /mnt/limited.yaml | pontoon apply -f -
+    await pontoon wait --for=condition=Ready pod/$runtime
+    pontoon exec $runtime -- sh -c 'cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/cpu.max; ulimit -n' | tee limits
+    printf '%s\n' $((64 << 20)) '50000 100000' 1048576 | diff - limits
+    pontoon exec $runtime -- sh -c 'text=x; while :; do text=$text$text; done' || true
+    await ran_out_of_memory $runtime
+  done
+}
+ran_out_of_memory() { pontoon get pod "$1" -o json | grep OOMKilled; }
+
 first_boot() {
   outside
   # A firewall that drops by default, in which the agent puts rules of its own.
@@ -158,6 +177,9 @@ third_boot() {
   await pontoon wait --for=condition=Ready node/fresh
   timed "pontoon-uninstall" pontoon-uninstall --yes
   state | diff before -
+
+  hash -r
+  if grep -qx 'VERSION_ID="13"' /etc/os-release; then limits_hold_under_each_runtime; fi
   echo "passed: third boot"
 }
 

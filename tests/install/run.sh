@@ -13,7 +13,7 @@ trap 'rm -rf disk files files.disk image release.key' EXIT
 cp "$release"/{install.sh,SHA256SUMS,pontoon_*amd64*} files/release
 minisign -G -W -p files/release.pub -s release.key >/dev/null
 "$here/../../deploy/release/sign.sh" release.key files/release/*.deb
-cp "$here"/{inside.sh,compose.yaml} files
+cp "$here"/{inside.sh,compose.yaml,limited.yaml} files
 cp /bin/busybox image/bin
 for command in cat httpd sh; do ln -s busybox "image/bin/$command"; done
 "$here/../../examples/pack.sh" image hello:1 '{"StopSignal": "SIGKILL", "Env": ["PATH=/bin"]}' >files/hello.tar
@@ -26,7 +26,7 @@ cp --sparse=always ../disk disk
 
 for boot in first second third; do
   timeout --foreground 1800 "$qemu" -nodefaults -no-user-config -display none -nic none -no-reboot \
-    -machine q35 -accel tcg -cpu qemu64,+rdrand -smp 2 -m 2048 -kernel ../kernel-6.1 -initrd ../initramfs-6.1 \
+    -machine q35 -accel tcg -cpu qemu64,+rdrand -smp 2 -m 2048 -kernel ../kernel -initrd ../initramfs \
     -append 'root=/dev/vda rw console=ttyS0 quiet panic=-1 norandmaps nokaslr mitigations=off cryptomgr.notests no_timer_check' \
     -drive file=disk,format=raw,if=virtio,cache=unsafe -drive file=files.disk,format=raw,if=virtio,readonly=on \
     -serial "file:console-$boot" -serial stdio </dev/null | tee -a report

@@ -211,8 +211,9 @@ $(OLD)/pontoon-%:
 	cp $(OLD)/debug/pontoon $@
 
 .PHONY: test-install
-test-install: needs-fresh-machine $(if $(DIST),,release) guest $(TARGET)/fresh/disk
+test-install: needs-fresh-machine $(if $(DIST),,release) guest $(TARGET)/fresh/disk $(TARGET)/fresh-13/disk
 	tests/install/run.sh $(TARGET)/guest/qemu $(TARGET)/fresh $(or $(DIST),$(TARGET)/dist)
+	tests/install/run.sh $(TARGET)/guest/qemu $(TARGET)/fresh-13 $(or $(DIST),$(TARGET)/dist)
 
 .PHONY: test-failover
 test-failover: needs-build needs-node needs-python images guest $(TARGET)/fresh/disk $(TESTED)
@@ -229,4 +230,7 @@ $(TARGET)/drills/image.tar: tests/failover/database.sh tests/failover/ticker.c |
 	tests/failover/database.sh $(TARGET)/images/db.tar $(@D)
 
 $(TARGET)/fresh/disk: tests/install/image.sh | needs-fresh-machine
-	tests/install/image.sh $(TARGET)/fresh
+	tests/install/image.sh $(@D) 12
+
+$(TARGET)/fresh-13/disk: tests/install/image.sh | needs-fresh-machine
+	tests/install/image.sh $(@D) 13
