@@ -140,11 +140,14 @@ fn drains_heed_budgets(admin: &Caller) {
     kubectl("create pdb web --selector=app=web --min-available=1");
     kubectl("rollout status deployment/web --timeout=60s");
     // The first pod finds no other node, so the second must stay.
-    says(
-        &pontoon("drain machine-1 --timeout 1s"),
-        1,
-        &["timed out", "disruption budget web"],
-    );
+    let refused = eventually("the spares have found no node", || {
+        let drained = pontoon("drain machine-1 --timeout 1s");
+        match drained.stderr.contains("replacements are not ready") {
+            true => Err(drained.stderr),
+            false => Ok(drained),
+        }
+    });
+    says(&refused, 1, &["timed out", "disruption budget web"]);
     std::thread::scope(|scope| {
         let drain = scope.spawn(|| pontoon("drain machine-1 --timeout 60s"));
         says(

@@ -97,8 +97,8 @@ services:
   app: {<<: *app, command: serve secret-arrives-at-restart/app, secrets: [word]}
 secrets: {word: {file: ./word}}
 x-test:
-  files: {word: old}
-  commands: {up: up; echo new >word; compose restart; compose exec -T app touch /later; up}
+  files: {word: "{{old|new}}"}
+  commands: {up: up; printf new >word; compose restart; compose exec -T app touch /later; up}
   inside: {word: cat /run/secrets/word, layer: ls /later 2>/dev/null || echo none}
 ---
 name: restart-keeps-the-secrets-of-up
