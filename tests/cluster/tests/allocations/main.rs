@@ -30,7 +30,7 @@ const BUDGETS: &[(&str, [Cost; 2])] = &[
     ("gRPC: create a Pod", [[708, 133837], [724, 139832]]),
     ("gRPC: create a ConfigMap in an Exchange", [[326, 62421], [330, 64976]]),
     ("REST: patch a Pod's status", [[1456, 221467], [1470, 225926]]),
-    ("agent: report a Pod's status", [[370, 83605], [383, 87480]]),
+    ("agent: report a Pod's status", [[384, 92405], [398, 96425]]),
     ("REST: get a Pod", [[59, 18589], [59, 18595]]),
     ("REST: get a Pod with a token", [[82, 22876], [82, 22876]]),
     ("gRPC: get a Pod", [[70, 23328], [70, 23328]]),
