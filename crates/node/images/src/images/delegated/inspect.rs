@@ -83,3 +83,59 @@ impl<E: Engine> Delegated<E> {
         answer.map_err(|error| remark(first.unwrap_or(error), keyring.failures()))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use crate::logins::{Login, Owner};
+    use futures::stream::BoxStream;
+    use std::{io, sync::Arc};
+
+    /// Its registry is private, and has no tags.
+    struct Private;
+
+    #[async_trait::async_trait]
+    impl Engine for Private {
+        async fn resolve(
+            &self,
+            _: &Reference,
+            login: Option<&Login>,
+        ) -> Result<Digest, RuntimeError> {
+            Err(absent(
+                "app",
+                login.map_or("no basic auth credentials", |_| "manifest unknown"),
+            ))
+        }
+
+        async fn find(&self, _: &Reference) -> Result<Option<Kept>, RuntimeError> {
+            unreachable!()
+        }
+
+        async fn pull(&self, _: &Reference, _: Option<&Login>) -> Result<(), RuntimeError> {
+            unreachable!()
+        }
+
+        async fn load(
+            &self,
+            _: BoxStream<'static, io::Result<bytes::Bytes>>,
+        ) -> Result<(), RuntimeError> {
+            unreachable!()
+        }
+
+        async fn forget(&self, _: &Reference) -> Result<(), RuntimeError> {
+            unreachable!()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_mistyped_tag_is_not_told_as_a_missing_login() {
+        let state = tempfile::tempdir().unwrap();
+        let images = Delegated::new(Arc::new(Private), state.path().to_owned(), None);
+        let config = br#"{"auths": {"registry.test": {"username": "ci", "password": "word"}}}"#;
+        let logins = vec![Logins::parse(config, Owner::Node).unwrap()];
+        let name = read("registry.test/app:typo").unwrap();
+        let said = images.resolve(&name, logins).await.unwrap_err().to_string();
+        assert!(said.contains("manifest unknown"), "{said}");
+    }
+}
