@@ -254,7 +254,7 @@ main() {
   read_pods
   list
   [ -n "$keep_data" ] || echo "DATA has this server's store, its local backups, and this node's volumes. --keep-data keeps it."
-  echo "If the cluster goes on without this machine, first run \`pontoon drain\` and \`pontoon cluster remove\`."
+  echo "If the cluster goes on without this machine, \`pontoon cluster remove NAME\` must come first."
   [ -z "$dry_run" ] || return 0
   [ -n "$answer" ] || [ ! -t 0 ] || read -r -p "Type yes to remove all this: " answer
   [ "$answer" = yes ] || fail "nothing was removed; without a terminal, add --yes"

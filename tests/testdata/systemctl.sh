@@ -10,7 +10,7 @@ esac
 runs && exit
 exec </dev/null >"$root/$unit.log" 2>&1
 if [ "$unit" = pontoon-server ]; then
-  "$PROGRAM" server --config "$root/etc/pontoon/server.yaml" --data-dir "$root/var/lib/pontoon" &
+  STATE_DIRECTORY=$root/var/lib/pontoon "$PROGRAM" server --config "$root/etc/pontoon/server.yaml" --data-dir "$root/var/lib/pontoon" &
 else
   set -a
   . "$root/etc/pontoon/agent.env"

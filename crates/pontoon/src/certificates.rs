@@ -218,7 +218,7 @@ impl Certificates {
             {
                 tracing::warn!(
                     warning,
-                    "`pontoon cluster replace-authorities` makes new ones"
+                    "`pontoon cluster rotate authorities` makes new ones"
                 );
                 warned = Some(now);
             }

@@ -43,16 +43,21 @@ pub(crate) fn command() -> Command {
                 .about("Run a node of a cluster whose servers are elsewhere")
                 .args(settings::arguments(Some(Role::Agent))),
         )
-        .subcommand(crate::updater::command())
+        .subcommand(crate::updater::command().hide(true))
         .subcommand(pontoon_console::command())
         .subcommand(crate::unshare::command());
-    // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
-    cli::augment(command).mut_subcommand("cluster", |cluster| cluster.subcommand(restore::command())).mut_subcommand("config", |config| config.subcommand(show))
-        .about("A cluster in one binary: Kubernetes' API, Raft, a scheduler, DNS and service networking")
-        .after_help(
-            "Begin with `pontoon dev`, a cluster on this machine; then, in another terminal, `pontoon get nodes` and \
-             `pontoon apply -f FILE`.",
-        )
+    let command = cli::augment(command)
+        .mut_subcommand("cluster", |cluster| {
+            cluster.subcommand(restore::command().hide(true))
+        })
+        .mut_subcommand("restore", |verb| {
+            verb.subcommand(restore::command().name("cluster"))
+                .args_conflicts_with_subcommands(true)
+                .disable_help_subcommand(true)
+        })
+        .mut_subcommand("config", |config| config.subcommand(show))
+        .about("A Kubernetes-compatible cluster in one program");
+    cli::with_groups(command)
 }
 
 /// Parses the command line and does what it says.
@@ -65,6 +70,9 @@ pub(crate) fn run() -> ExitCode {
         Some(("dev", given)) => with_config(given, Some(Role::Dev), |it| dev::run(it, given)),
         Some(("server", given)) => with_config(given, Some(Role::Server), server::run),
         Some(("cluster", given)) if let Some(given) = given.subcommand_matches("restore") => {
+            told(restore::run(restore::Options::read(given)))
+        }
+        Some(("restore", given)) if let Some(given) = given.subcommand_matches("cluster") => {
             told(restore::run(restore::Options::read(given)))
         }
         Some(("agent", given)) => with_config(given, Some(Role::Agent), |it| agent::run(&it)),
@@ -149,5 +157,20 @@ mod tests {
     #[test]
     fn the_command_line_makes_sense_to_clap() {
         command().debug_assert();
+    }
+
+    #[test]
+    fn the_help_names_every_command_on_two_screens() {
+        let mut program = command();
+        let help = program.render_help().to_string();
+        assert!(help.lines().count() <= 2 * 25, "{help}");
+        let words = Vec::from_iter(help.split([' ', ',', '\n']));
+        for verb in program
+            .get_subcommands()
+            .filter(|it| it.get_name() != "help")
+        {
+            let name = verb.get_name();
+            assert_eq!(words.contains(&name), !verb.is_hide_set(), "{name}: {help}");
+        }
     }
 }

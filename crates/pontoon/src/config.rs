@@ -241,6 +241,13 @@ pub(crate) fn updater_dir(values: &Values) -> Option<PathBuf> {
         .map(PathBuf::from)
 }
 
+impl Config {
+    /// Whether `node-name` was set, and is not only the name of the host.
+    pub(crate) fn has_own_name(&self) -> bool {
+        *self.values.source("node-name") != Source::Default
+    }
+}
+
 /// The name of the node that has used a data directory. The agent reports a damaged file.
 fn stored_node_name(role: Role, data_dir: &Path) -> Option<String> {
     match role {

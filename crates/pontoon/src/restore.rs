@@ -1,4 +1,4 @@
-//! `pontoon cluster restore`: a cluster of one, made of a backup.
+//! `pontoon restore cluster`: a cluster of one, made of a backup.
 //!
 //! The archive is read to its end before anything is written. Then the store is made by proposals,
 //! as any store is, in a directory that no server takes for its own, and gets its name when it is
@@ -108,14 +108,14 @@ fn command_for_files() -> Clap {
             .help(help)
     };
     Clap::new("restore")
-        .about("Create a server from a backup. Clients and nodes keep their certificates")
+        .about("Create a server from a backup, when all are lost. Clients and nodes keep their certificates")
         .long_about(
             "Makes an empty data directory the first server of a cluster of one, with everything that a backup holds. Start it with \
-             `pontoon server --data-dir DIR` and join further servers with tokens. Nodes that connect to it refuse the \
+             `pontoon cluster init`, or without systemd with `pontoon server --data-dir DIR`, and join further servers with tokens. Nodes that connect to it refuse the \
              servers of the old cluster from then on. If the old cluster still runs at that first start, the new one \
              becomes a trial, as with --trial.",
         )
-        .arg(path("from", "FILE", "The backup: a file of `pontoon cluster backup`, or one in backups/ of a server's data directory").required(true))
+        .arg(path("from", "FILE", "The backup: a file of `pontoon backup save`, or one in backups/ of a server's data directory").required(true))
         .arg(path("data-dir", "DIR", "The data directory of the new server. It must be empty or not exist").required(true))
         .arg(path("passphrase-file", "FILE", "The file with the passphrase of an encrypted backup"))
         .arg(path("encryption-key-file", "FILE", "A file with the key that encrypts the keyring, as for `pontoon server`"))
@@ -209,7 +209,11 @@ pub(crate) fn run(mut options: Options) -> anyhow::Result<()> {
         options.data_dir.display(),
         restored.member,
         restored.begin,
-        command = suggest!("pontoon server --data-dir {}", options.data_dir.display())
+        // It also has the server start at boot.
+        command = match options.data_dir == Path::new("/var/lib/pontoon") {
+            true => suggest!("pontoon cluster init"),
+            false => suggest!("pontoon server --data-dir {}", options.data_dir.display()),
+        }
     );
     for line in runtime.block_on(Box::pin(remarks(&options, restored.contents))) {
         report.push('\n');

@@ -1,6 +1,7 @@
 //! `pontoon server`: the control plane alone, one server of a cluster.
 
 mod family;
+mod founding;
 
 use crate::config::Config;
 use crate::crash_loop::CrashCounter;
@@ -345,7 +346,10 @@ async fn place(
                 &config.pod_cidr,
                 ranges::CHOOSE_OTHERS,
             )?;
-            server_record::found_or_open(directory, &process.world)
+            let permit = founding::Permit::of_unit(crate::command::variable)?;
+            let founded = server_record::found_or_open(directory, &process.world)?;
+            permit.use_up()?;
+            Ok(founded)
         }
     }
 }

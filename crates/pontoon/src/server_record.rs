@@ -99,7 +99,7 @@ pub(crate) fn look(directory: &Path) -> anyhow::Result<Found> {
             // Founding was interrupted, or an earlier version wrote no member's id.
             (None, Some(cluster)) => Ok(Found::Member(place(cluster, FOUNDER, true))),
             (None, None) if restoring(directory).exists() => bail!(
-                "a restore into this directory was interrupted: run `pontoon cluster restore` again, or remove {} to begin without",
+                "a restore into this directory was interrupted: run `pontoon restore cluster` again, or remove {} to begin without",
                 restoring(directory).display()
             ),
             (None, None) if crate::recovery::staged(directory).exists() => bail!(

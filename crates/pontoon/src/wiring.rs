@@ -147,6 +147,8 @@ pub(crate) struct ControlPlane {
     place: ServerRecord,
     new_formats: bool,
     store_quota: Option<u64>,
+    /// The setting `node-name`, and whether a person gave it.
+    name: (String, bool),
     manifests_dir: Option<PathBuf>,
     console_url: Option<String>,
     /// Where it is reached, if it may have other servers beside it.
@@ -338,6 +340,7 @@ impl ControlPlane {
             place,
             new_formats: config.new_formats,
             store_quota: config.store_quota,
+            name: (config.node_name.clone(), config.has_own_name()),
             manifests_dir: config.manifests_dir.clone(),
             // In `dev`, only pods reach that address.
             console_url: config
@@ -479,6 +482,14 @@ impl ControlPlane {
             };
             told = waiting(told, "the cluster to record this server's address", why);
             tokio::time::sleep(WAIT_PAUSE).await;
+        }
+        let (name, is_set) = &self.name;
+        let naming = self
+            .api
+            .registrar()
+            .register_name(is_set.then_some(name.as_str()), name);
+        if let Err(error) = Box::pin(naming).await {
+            tracing::warn!(%error, "this server's name is not recorded before its next start");
         }
         if self.new_formats && level < LEVEL {
             self.raise_level_later(peer, api.clone());

@@ -1,6 +1,7 @@
 //! The command line of a program that has these verbs: the whole program, and the client alone.
 
 pub(crate) mod advice;
+pub(crate) mod help;
 mod subcommand;
 pub(crate) mod switches;
 

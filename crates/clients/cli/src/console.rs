@@ -25,6 +25,8 @@ pub struct Console {
     errors: Box<dyn Write + Send>,
     input: Option<Input>,
     terminal: Terminal,
+    /// Whether the streams are those of the process.
+    is_standard: bool,
 }
 
 impl std::fmt::Debug for Console {
@@ -47,12 +49,11 @@ impl Console {
             errors: io::stderr().is_terminal(),
             colour,
         };
-        Self::new(
-            Box::new(io::stdout()),
-            Box::new(io::stderr()),
-            Box::new(tokio::io::stdin()),
-            terminal,
-        )
+        let (output, errors) = (Box::new(io::stdout()), Box::new(io::stderr()));
+        Self {
+            is_standard: true,
+            ..Self::new(output, errors, Box::new(tokio::io::stdin()), terminal)
+        }
     }
 
     /// Over any streams.
@@ -68,7 +69,12 @@ impl Console {
             errors,
             input: Some(input),
             terminal,
+            is_standard: false,
         }
+    }
+
+    pub(crate) const fn is_standard(&self) -> bool {
+        self.is_standard
     }
 
     /// Which streams are terminals.

@@ -1,6 +1,7 @@
 //! What can go wrong, as it is told: a message, and where it helps a detail and a hint.
 
 use crate::exit;
+use crate::{invocation::Invocation, kubeconfig};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use pontoon_archive::ReadError;
 use pontoon_client::{ClientError, transport::ConfigError};
@@ -194,6 +195,21 @@ impl CliError {
     }
 }
 
+impl CliError {
+    /// Names `pontoon dev` only if its kubeconfig is in use. Elsewhere it would hide the real cluster.
+    pub(crate) fn for_kubeconfig(self, invocation: &Invocation) -> Self {
+        match self {
+            Self::Server(ClientError::Unreachable(why)) if kubeconfig::is_of_dev(invocation) => {
+                Self::hinted(
+                    why.trim_end(),
+                    "is the cluster running? start one with `pontoon dev`",
+                )
+            }
+            other => other,
+        }
+    }
+}
+
 impl From<OperationError> for CliError {
     fn from(error: OperationError) -> Self {
         let message = error.to_string();
@@ -258,7 +274,7 @@ fn server(error: &ClientError, context: &str) -> String {
         ClientError::Status(status) => refusal(status, context),
         ClientError::Unreachable(why) => with_hint(
             format!("error: {context}{}", why.trim_end()),
-            "is the cluster running? start one with `pontoon dev`",
+            "check that a server runs, and that this machine reaches its port. `pontoon config view` shows the kubeconfig",
         ),
         ClientError::Refused(why) => format!("error: {context}{}", why.trim_end()),
         ClientError::Deadline(_) => with_hint(
@@ -356,7 +372,9 @@ mod tests {
             ClientError::Unreachable("no server can be reached:\n  https://a: refused".to_owned());
         let report = CliError::Server(error).report().unwrap();
         assert!(report.contains("https://a: refused"), "{report}");
-        assert!(report.ends_with("hint: is the cluster running? start one with `pontoon dev`"));
+        assert!(
+            report.contains("hint: check that a server runs") && !report.contains("pontoon dev")
+        );
     }
 
     #[test]

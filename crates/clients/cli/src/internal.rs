@@ -1,5 +1,6 @@
 //! What the programs and the console need, and no release promises.
 
+pub use crate::command::help::with_groups;
 pub use crate::embed::confined::{Failure, Input, perform, plan, server_url};
 pub use crate::embed::findings::{diagnose, diagnose_again, survey, surveys};
 pub use crate::embed::preview::{Preview, Revision, preview, revisions};
@@ -7,6 +8,7 @@ pub use crate::output::describe::container::probe as describe_probe;
 pub use crate::output::lines::{Line, Style, diff};
 pub use crate::output::replicas::replica_facts;
 pub use crate::process::{Process as Invocation, augment, parse, run};
+pub use crate::verbs::cluster::FOUNDING_PERMIT;
 pub use crate::verbs::history::wording::{field_lines, first_field, history_action};
 pub use crate::verbs::plan::pods::unschedulable;
 pub use crate::verbs::plan::value::{Plan, Purpose, Step};

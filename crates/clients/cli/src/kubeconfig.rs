@@ -2,6 +2,7 @@
 //! that `pontoon dev` writes, then kubectl's, then that of this machine's server. The file of a
 //! stopped `pontoon dev` comes last.
 
+pub(crate) mod known_servers;
 mod stopped;
 
 use crate::{
@@ -9,6 +10,7 @@ use crate::{
     globals::{Globals, Surroundings, impersonation},
     invocation::Invocation,
 };
+use known_servers::KnownServers;
 use pontoon_identity::{
     EpochFile, Kubeconfig,
     kubeconfig::{Profile, contexts::Contexts},
@@ -50,16 +52,43 @@ pub fn read_files(
 ) -> Result<Profile, CliError> {
     let mut profile = Profile::read(paths, context)?;
     impersonation::apply(invocation.impersonation.clone(), &mut profile.impersonation);
+    if let Some(known) = KnownServers::of(&profile, invocation.surroundings.variable) {
+        known.add_to(&mut profile.base);
+    }
     Ok(profile)
 }
 
 /// The newest epoch that this user has seen through a kubeconfig. `None` without a home that can be
 /// read. A copy of the cluster at another address has a file of its own.
 pub fn epochs(kubeconfig: &Kubeconfig, variable: fn(&str) -> Option<String>) -> Option<EpochFile> {
+    let path = note_path("epochs", kubeconfig, variable)?;
+    EpochFile::open(&path, &kubeconfig.authorities).ok()
+}
+
+/// Where this user keeps a note about the cluster of a kubeconfig.
+fn note_path(
+    subject: &str,
+    kubeconfig: &Kubeconfig,
+    variable: fn(&str) -> Option<String>,
+) -> Option<PathBuf> {
     let authority = kubeconfig.authorities.first()?;
     let name = token::hash(&[kubeconfig.server.as_bytes(), authority].concat());
-    let path = data_home(variable)?.join("pontoon/epochs").join(name);
-    EpochFile::open(&path, &kubeconfig.authorities).ok()
+    Some(
+        data_home(variable)?
+            .join("pontoon")
+            .join(subject)
+            .join(name),
+    )
+}
+
+/// Whether the chosen kubeconfig lies in a data directory of `pontoon dev`.
+pub(crate) fn is_of_dev(invocation: &Invocation) -> bool {
+    let paths = files(&invocation.globals, &invocation.surroundings);
+    paths.is_ok_and(|paths| {
+        paths
+            .iter()
+            .all(|it| it.with_file_name("dev.lock").exists())
+    })
 }
 
 /// The contexts of the kubeconfigs that the flags and the environment choose.

@@ -105,7 +105,7 @@ pub const RECOVER_TIMEOUT: Duration = Duration::from_mins(10);
 /// How often it asks meanwhile: no watch outlives the server's restart.
 pub const RECOVER_PAUSE: Duration = Duration::from_millis(200);
 
-/// How often `cluster replace-authorities` asks. It must see the new certificates before the API
+/// How often `cluster rotate authorities` asks. It must see the new certificates before the API
 /// shows them, which is three seconds later at the soonest.
 pub const AUTHORITIES_PAUSE: Duration = Duration::from_millis(250);
 
@@ -156,3 +156,19 @@ pub const COPY_WARNINGS: usize = 20;
 
 /// How long the pod for a copy lives if its command was killed.
 pub(crate) const COPY_POD_LIFE: Duration = Duration::from_secs(24 * 3600);
+
+/// How long a command that is done waits to learn the cluster's servers: a few slow round trips.
+pub(crate) const KNOWN_SERVERS_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How often a wait prints a line where there is no terminal. CI jobs end what stays silent.
+pub(crate) const PROGRESS_PERIOD: Duration = Duration::from_secs(10);
+
+/// How long `init` and `join` wait for a node of their name to fall silent. Servers notice within 50 s.
+#[cfg(feature = "machine")]
+pub(crate) const NAMESAKE_PATIENCE: Duration = Duration::from_secs(60);
+
+/// How long the cluster has to sign a certificate. That takes one write, or an election too.
+pub(crate) const SIGNING_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long the cluster has to serve a new CRD. That takes one write, or an election too.
+pub(crate) const ESTABLISHED_TIMEOUT: Duration = Duration::from_secs(30);

@@ -3,12 +3,14 @@
 use crate::{
     command::{Subcommand, advice, switches},
     console::Console,
-    embed,
+    embed, exit,
     globals::{Globals, Surroundings, impersonation},
     invocation::{Invocation, variable},
+    kubeconfig::{self, known_servers::KnownServers},
     session,
 };
 use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
+use std::cell::OnceCell;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
@@ -93,15 +95,23 @@ pub(crate) fn block_on(verb: Subcommand, invocation: &Invocation) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let warned = std::sync::Once::new();
+    let first = OnceCell::new();
     let open = || {
-        session::open(invocation).inspect(|session| {
+        let profile = kubeconfig::read(invocation)?;
+        let session = session::open_profile(&profile, invocation)?;
+        first.get_or_init(|| {
             if let Some(warning) = &session.expiry_warning {
-                warned.call_once(|| eprintln!("Warning: {warning}"));
+                eprintln!("Warning: {warning}");
             }
-        })
+            let known = KnownServers::of(&profile, invocation.surroundings.variable);
+            (known, session.client.clone())
+        });
+        Ok(session)
     };
     let code = runtime.block_on(verb.run(&open, invocation, &mut Console::standard()));
+    if let Some((Some(known), client)) = first.get().filter(|_| code == exit::OK) {
+        runtime.block_on(known.refresh(client));
+    }
     // Reading standard input blocks a thread that cannot be stopped: the answer is out, do not wait
     // for it.
     runtime.shutdown_background();

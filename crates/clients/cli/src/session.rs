@@ -7,7 +7,7 @@ use crate::{
     kubeconfig,
 };
 use pontoon_client::{Client, Transport, history::agent_of_one_run, sign_in::SignIn};
-use pontoon_identity::{CertificateSummary, internal::expiry_warning};
+use pontoon_identity::{CertificateSummary, internal::expiry_warning, kubeconfig::Profile};
 use pontoon_operations::internal::{Session, SessionSettings};
 use std::time::Duration;
 
@@ -16,15 +16,26 @@ const FOREVER: Duration = Duration::from_secs(86_400);
 
 /// Of the cluster that flags and environment choose.
 pub fn open(invocation: &Invocation) -> Result<Session, CliError> {
-    let agent = agent_of_one_run(&format!("pontoon/{}", invocation.surroundings.version));
-    open_as(&agent, invocation)
+    open_profile(&kubeconfig::read(invocation)?, invocation)
 }
 
-/// The same, with this user agent.
+/// Of a kubeconfig that was read.
+pub(crate) fn open_profile(
+    profile: &Profile,
+    invocation: &Invocation,
+) -> Result<Session, CliError> {
+    let agent = agent_of_one_run(&format!("pontoon/{}", invocation.surroundings.version));
+    connect(&agent, profile, invocation)
+}
+
+/// As [`open`], with this user agent.
 pub fn open_as(agent: &str, invocation: &Invocation) -> Result<Session, CliError> {
+    connect(agent, &kubeconfig::read(invocation)?, invocation)
+}
+
+fn connect(agent: &str, profile: &Profile, invocation: &Invocation) -> Result<Session, CliError> {
     let (globals, surroundings) = (&invocation.globals, &invocation.surroundings);
-    let profile = kubeconfig::read(invocation)?;
-    let transport = Transport::from_profile(&profile, SignIn::new(&profile)?, agent)?;
+    let transport = Transport::from_profile(profile, SignIn::new(profile)?, agent)?;
     if let Some(epochs) = kubeconfig::epochs(&profile.base, surroundings.variable) {
         transport.refuse_superseded(epochs);
     }

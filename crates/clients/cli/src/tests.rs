@@ -1,8 +1,10 @@
 //! The verbs, typed at a cluster.
 #![allow(clippy::unwrap_used)]
 
+mod access;
 mod findings;
 mod habits;
+mod machines;
 mod rebalance;
 mod replicas;
 mod rollouts;

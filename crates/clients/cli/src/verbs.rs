@@ -45,6 +45,7 @@ pub mod version;
 pub mod wait;
 pub mod why;
 
+pub(crate) mod access;
 pub(crate) mod ack;
 mod changes;
 pub(crate) mod compose;

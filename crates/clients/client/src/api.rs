@@ -13,11 +13,11 @@ use futures::{Stream, StreamExt as _};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::internal::pontoon::v1::{
     ApplyRequest, ApplyResponse, CreateRequest, DeleteRequest, DeleteResponse, GetRequest,
-    KindInfo, KindsRequest, ListRequest, ListResponse, Object, PatchRequest, PlanResponse,
-    StatusRequest, StatusResponse, Target, UpdateRequest, WatchEvent, WatchRequest, WriteOptions,
-    WriteResponse, answer::Said, call::Verb, cluster_client::ClusterClient,
+    KindInfo, KindsRequest, ListRequest, ListResponse, Object, PatchRequest, PlanResponse, Target,
+    UpdateRequest, WatchEvent, WatchRequest, WriteOptions, WriteResponse, answer::Said, call::Verb,
     objects_client::ObjectsClient, patch_request,
 };
+use pontoon_wire::pontoon::v1::{StatusRequest, StatusResponse, cluster_client::ClusterClient};
 use std::time::Duration;
 use tonic::{Request, Response};
 
@@ -28,7 +28,7 @@ use tonic::{Request, Response};
 /// repeats other calls only when they certainly did nothing.
 #[derive(Debug, Clone)]
 pub struct Client {
-    transport: Transport,
+    pub(crate) transport: Transport,
     deadline: Deadline,
 }
 

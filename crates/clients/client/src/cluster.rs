@@ -3,7 +3,7 @@
 use crate::{api::Client, error::ClientError, failover::Call};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
-use pontoon_wire::internal::pontoon::v1::{
+use pontoon_wire::pontoon::v1::{
     BackupRequest, CreateTokenRequest, CreateTokenResponse, KeysRequest, ListCertificatesRequest,
     ListCertificatesResponse, ListTokensRequest, MemberKeys, MembershipResponse, PromoteRequest,
     RemoveRequest, Revocation, RevokeCertificatesRequest, RevokeTokenRequest, RotateKeyRequest,

@@ -9,7 +9,7 @@ pub use crate::maintenance::Maintenance;
 pub use crate::moves::{drain, return_volumes};
 pub use crate::past::usage_history;
 pub use crate::signals::signals;
-pub use crate::store_usage::{StoreUsage, store_usage};
+pub use crate::status::{StoreUsage, has_connected, status, store_usage};
 pub use pontoon_wire::internal::compat::transcode;
 pub use pontoon_wire::internal::pontoon::v1 as messages;
 pub use pontoon_wire::internal::{POD_SAMPLE, WITHOUT_VALUES};

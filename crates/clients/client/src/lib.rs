@@ -36,7 +36,7 @@ mod recovery;
 pub mod sets;
 pub mod sign_in;
 mod signals;
-mod store_usage;
+mod status;
 pub mod streams;
 pub mod target;
 pub mod transport;

@@ -1,4 +1,4 @@
-//! What each team may have of a console (docs/concepts/flow-control.md).
+//! What each team may have of a console (docs/contributing/behaviour/core.md).
 //!
 //! On a server, all tabs of a team run on one thread, which takes the seats of the team's flow.
 //! So whatever a page or a plan computes delays no other team, and counts like the team's requests.

@@ -33,6 +33,6 @@ fn finding((member, inventory): (&String, &String)) -> Option<Finding> {
             .raise(Level::AtRisk, State::ManifestsNotApplied)
             .quoting(problem)
     });
-    let verdict = verdict.fault()?.next(suggest!("pontoon cluster members"));
+    let verdict = verdict.fault()?.next(suggest!("pontoon cluster status"));
     Some(verdict.about(Subject::new("Server", "", member)))
 }

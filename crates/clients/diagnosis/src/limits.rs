@@ -146,3 +146,6 @@ pub(crate) const FAILOVER_SECONDS: i64 = 60;
 
 /// How long it may lack a replica without a resync. The servers replace one after ten minutes.
 pub(crate) const DEGRADED_SECONDS: i64 = 15 * 60;
+
+/// How long servers wait for a node's heartbeat by default, before its pods' tolerations begin.
+pub(crate) const NODE_GRACE_SECONDS: i64 = 50;

@@ -2,6 +2,7 @@
 //!
 //! Every condition but `Ready` is true while something is wrong. An absent one was not looked at.
 
+mod held;
 pub(crate) mod rules;
 
 #[allow(deprecated)]
@@ -137,10 +138,24 @@ impl<'a> NodeHealth<'a> {
         &self.0.name
     }
 
-    /// The worst comes first.
+    /// The worst comes first. What a silent node said last does not count.
     pub fn faults(self) -> Vec<Fault<'a>> {
         let conditions = self.0.conditions.iter();
-        Fault::among(conditions.map(|it| (&*it.r#type, it.is_true(), it.explanation())))
+        let mut faults =
+            Fault::among(conditions.map(|it| (&*it.r#type, it.is_true(), it.explanation())));
+        if self.is_silent() {
+            faults.retain(|it| it.harm == Harm::Down);
+        }
+        faults
+    }
+
+    /// Whether the servers do not hear from it.
+    pub fn is_silent(self) -> bool {
+        self.0
+            .condition("Ready")
+            .is_some_and(|it| it.status == "Unknown")
+            || self.0.holds("Suspected").is_some()
+            || self.0.holds("AgentSilent").is_some()
     }
 
     /// Without the faults that only tell of other nodes which are down.
@@ -179,17 +194,12 @@ impl Node {
         self.reason(PATHS[0].0) == "AddressFamiliesDiffer"
     }
 
-    /// Whether it runs pods that may not reach others. What a dead node said last does not count.
+    /// Whether it runs pods that may not reach others.
     pub(crate) fn is_cut_off(&self) -> bool {
-        self.condition("Ready")
-            .is_none_or(|it| it.status != "Unknown")
-            && self.holds("Suspected").is_none()
-            && self.holds("AgentSilent").is_none()
-            && self
-                .health()
-                .faults()
-                .iter()
-                .any(|it| it.harm == Harm::Network)
+        self.health()
+            .faults()
+            .iter()
+            .any(|it| it.harm == Harm::Network)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Pods.
 
-mod crash;
+pub(crate) mod crash;
 mod level;
 mod log;
 pub(crate) mod logged_cause;

@@ -10,7 +10,7 @@ use crate::{
 };
 use pontoon_types::internal::restart::SPARES;
 
-const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
+pub(crate) const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 
 /// Warns of a pod that is replaced though it may still run, and names one whose end is awaited.
 pub(crate) fn overlap(look: &Lookup<'_>, verdict: Verdict, it: &Deployment) -> Verdict {

@@ -58,11 +58,7 @@ pub async fn survey(client: &Client, namespace: &str) -> Result<Survey, Operatio
         Box::pin(servers::visible_faults(&session)),
     );
     let mut survey = survey?;
-    for fault in faults.iter().rev() {
-        if let Some(fault) = survey.unless_acknowledged(fault.finding()) {
-            survey.causes.insert(0, (fault, Vec::new()));
-        }
-    }
+    survey.add_server_faults(faults.iter().map(servers::Fault::finding));
     Ok(survey)
 }
 

@@ -60,7 +60,7 @@ pub mod internal {
     }
 
     pub mod servers {
-        pub use crate::servers::{Fault, faults, faults_of, member_of, visible_faults};
+        pub use crate::servers::{Fault, faults, faults_of, member_of, name_of, visible_faults};
     }
 
     pub mod watching {

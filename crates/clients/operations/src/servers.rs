@@ -4,6 +4,7 @@ pub(crate) mod probe;
 
 use crate::session::Session;
 use pontoon_client::ClientError;
+use pontoon_client::internal::{messages::Member, status};
 use pontoon_client::messages::ServerCondition;
 use pontoon_diagnosis::internal::{Check, Finding};
 use std::fmt;
@@ -13,6 +14,8 @@ use std::fmt;
 pub struct Fault {
     /// The id of the server.
     pub member: u64,
+    /// What people call it: see [`name_of`].
+    pub name: String,
     /// Such as `disk`.
     pub subject: String,
     /// What is wrong, as the server says it.
@@ -27,7 +30,7 @@ impl Fault {
 
     /// As `why` lists it.
     pub fn finding(&self) -> Finding {
-        Finding::of_server(self.member, &self.subject, &self.message)
+        Finding::of_server(&self.name, &self.subject, &self.message)
     }
 
     /// As `cluster check` lists it.
@@ -38,8 +41,16 @@ impl Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.check().fmt(f)
+        write!(f, "Server {}: {}.", self.name, self.message)
     }
+}
+
+/// The name of a server's machine. It is the server's id if it has no name, or shares it with another.
+pub fn name_of(members: &[Member], id: u64) -> String {
+    let own = members.iter().find(|it| it.id == id).map(|it| &it.name);
+    let is_unique = |name: &&String| members.iter().filter(|it| it.name == **name).count() == 1;
+    let own = own.filter(|name| !name.is_empty() && is_unique(name));
+    own.map_or_else(|| id.to_string(), Clone::clone)
 }
 
 /// The id of a server, or 0.
@@ -52,6 +63,7 @@ pub fn faults_of(servers: &[ServerCondition]) -> Vec<Fault> {
     let faults = servers.iter().flat_map(|server| {
         server.faults.iter().map(|fault| Fault {
             member: member_of(server),
+            name: member_of(server).to_string(),
             subject: fault.subject.clone(),
             message: fault.message.clone(),
         })
@@ -66,7 +78,7 @@ pub async fn faults(session: &Session) -> Result<Vec<Fault>, ClientError> {
 
 /// The faults of servers as far as the user may see them, with the servers that do not answer.
 pub async fn visible_faults(session: &Session) -> Vec<Fault> {
-    let (told, status) = tokio::join!(faults(session), session.client.status());
+    let (told, status) = tokio::join!(faults(session), Box::pin(status(&session.client)));
     let status = status.unwrap_or_default();
     let is_silent = |ms: u64| u128::from(ms) >= crate::limits::MEMBER_SILENCE.as_millis();
     let silent = (status.members.iter())
@@ -81,6 +93,9 @@ pub async fn visible_faults(session: &Session) -> Vec<Fault> {
         });
     let mut all = futures::future::join_all(silent).await;
     all.extend(told.unwrap_or_default());
+    for fault in &mut all {
+        fault.name = name_of(&status.members, fault.member);
+    }
     all
 }
 
@@ -97,6 +112,7 @@ async fn silence(member: u64, address: String, api: String, now: i64) -> Fault {
     }
     Fault {
         member,
+        name: member.to_string(),
         subject: "majority".to_owned(),
         message,
     }

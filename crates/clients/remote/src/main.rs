@@ -27,9 +27,10 @@ fn main() -> ExitCode {
 
 fn command() -> Command {
     let words = Arg::new("words").num_args(0..).allow_hyphen_values(true);
-    cli::augment(Command::new("pontoon"))
+    let command = cli::augment(Command::new("pontoon"))
         .subcommand(pontoon_console::command())
         .subcommands(LEFT_OUT.map(|name| Command::new(name).hide(true).arg(words.clone())))
         .about("The client of Pontoon, for clusters on other machines")
-        .after_help("Set KUBECONFIG to a kubeconfig of the cluster, and run `pontoon get nodes`.")
+        .after_help("Set KUBECONFIG to a kubeconfig of the cluster, and run `pontoon get nodes`.");
+    cli::with_groups(command)
 }

@@ -13,16 +13,16 @@ pub mod contexts;
 mod document;
 mod entries;
 mod profile;
+pub(crate) mod text;
 
 pub use profile::{CredentialSource, Impersonation, InteractiveMode, Plugin, Profile};
 
 use crate::{
     credentials::Credentials,
     files::{self, FileError, Readers},
-    pem::{self, PemError},
+    pem::PemError,
     tls::{self, Presented, Roots, TlsError},
 };
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use pontoon_world::World;
 use rustls::ClientConfig;
 use rustls_pki_types::CertificateDer;
@@ -142,31 +142,15 @@ impl Kubeconfig {
         user: &str,
         credentials: &Credentials,
     ) -> Result<(), FileError> {
-        let quoted = |text: &str| format!("{text:?}");
-        let listed: String = others
-            .iter()
-            .map(|other| format!("        - {other:?}\n"))
-            .collect();
-        let extension = if others.is_empty() {
-            String::new()
-        } else {
-            format!(
-                "    extensions:\n    - name: {EXTENSION}\n      extension:\n        servers:\n{listed}"
-            )
+        let text = text::KubeconfigText {
+            server,
+            others,
+            authority_pem,
+            user,
+            credentials,
+            namespace: "default",
         };
-        let ec_key = pem::ec_private_key(credentials.key());
-        let text = format!(
-            "apiVersion: v1\nkind: Config\ncurrent-context: pontoon\n\
-             clusters:\n- name: pontoon\n  cluster:\n    server: {server}\n    certificate-authority-data: {authority}\n{extension}\
-             contexts:\n- name: pontoon\n  context:\n    cluster: pontoon\n    user: {user}\n    namespace: default\n\
-             users:\n- name: {user}\n  user:\n    client-certificate-data: {certificate}\n    client-key-data: {key}\n",
-            server = quoted(server),
-            user = quoted(user),
-            authority = BASE64_STANDARD.encode(authority_pem),
-            certificate = BASE64_STANDARD.encode(credentials.certificate_pem()),
-            key = BASE64_STANDARD.encode(ec_key.as_deref().unwrap_or(credentials.key_pem())),
-        );
-        files::write(path, text.as_bytes(), Readers::Owner)
+        files::write(path, text.to_string().as_bytes(), Readers::Owner)
     }
 
     /// The client's side of TLS towards this server, judged by the machine's clock.

@@ -71,8 +71,8 @@ impl Refusal {
         let is_denied = *cause(error)? == Error::AlertReceived(AlertDescription::AccessDenied);
         is_denied.then(|| {
             let detail = format!(
-                "another machine has joined as node {node}, so the certificate of this machine was revoked: to use this machine \
-                 again, remove enrolment.json from its data directory and join with a new token and another --node-name"
+                "another machine has joined as node {node}, or the node was removed, so the certificate of this machine was revoked: \
+                 to use this machine again, remove enrolment.json from its data directory and join with a new token and another --node-name"
             );
             Self::new("replaced", detail)
         })

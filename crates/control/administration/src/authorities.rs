@@ -118,7 +118,7 @@ impl Rotation {
 pub fn not_while_replacing(view: &View, what: &str) -> Result<(), RegistrarError> {
     Rotation::under_way(view).map_or(Ok(()), |_| {
         Err(RegistrarError::Refused(format!(
-            "{what} while the certificate authorities are replaced: `pontoon cluster replace-authorities` waits for the end"
+            "{what} while the certificate authorities are replaced: `pontoon cluster rotate authorities` waits for the end"
         )))
     })
 }

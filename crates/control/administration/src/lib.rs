@@ -14,6 +14,7 @@ mod compat;
 mod late_renewal;
 pub mod limits;
 mod members;
+mod names;
 mod replacements;
 mod servers;
 mod succession;

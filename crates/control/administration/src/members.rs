@@ -168,7 +168,7 @@ impl Registrar {
             }
         }
         Err(RegistrarError::Pending(format!(
-            "member {id} is still being removed: the leader completes this by itself; see `pontoon cluster members`"
+            "member {id} is still being removed: the leader completes this by itself; see `pontoon cluster status`"
         )))
     }
 
@@ -251,7 +251,7 @@ impl Registrar {
 
 fn unknown(id: u64) -> RegistrarError {
     RegistrarError::NotFound(format!(
-        "there is no member {id}: see `pontoon cluster members`"
+        "there is no member {id}: see `pontoon cluster status`"
     ))
 }
 

@@ -6,10 +6,12 @@
 
 use super::authorities::not_while_replacing;
 use super::members::{check_majority, staying, still};
+use super::names::with_name;
 use super::servers::{ServerPlace, check_address};
 use super::{ATTEMPTS, Registrar, RegistrarError, busy};
 use crate::limits::REASON_BYTES;
 use pontoon_identity::token;
+use pontoon_state::internal::ServerName;
 use pontoon_state::records::{self, Member, Record as _, Replacement, Wish};
 use pontoon_state::{Precondition, Transaction, View, level};
 
@@ -55,6 +57,8 @@ impl Registrar {
             let id = self.vacant(&view, &request.peer_address, Some(request.member))?;
             let mut transaction = self.replacing(&view, request, id)?;
             transaction.preconditions.extend(still(&view, &staying));
+            let name = ServerName::of(&view, request.member).unwrap_or_default();
+            let transaction = with_name(transaction, &view, id, &name);
             if self.commit(transaction).await?.is_some() {
                 tracing::warn!(
                     member = request.member,

@@ -1,6 +1,7 @@
 //! How a server gets its place.
 
 use super::authorities::{not_while_replacing, present};
+use super::names::with_name;
 use super::{ATTEMPTS, Registrar, RegistrarError, Settings, busy};
 use crate::limits::MEMBERS;
 use pontoon_identity::Role;
@@ -62,6 +63,12 @@ impl Registrar {
                 return self.same_place(&view, used_by);
             }
             self.check_outside_ranges(&request.api_address)?;
+            let machine = &shown.record.node_name;
+            // Admission comes first, so that a server which is refused removes nobody.
+            let admitted = level::admit(&view, None, request.level)?;
+            if self.dismiss_namesake(&view, machine).await? {
+                continue;
+            }
             let id = self.vacant(&view, &request.peer_address, None)?;
             let name = id.to_string();
             let member = Member {
@@ -76,9 +83,8 @@ impl Registrar {
             let mut transaction = Transaction::default()
                 .require(Precondition::Absent(key.clone()))
                 .put(key, member.encoded(&name));
-            transaction
-                .preconditions
-                .extend(level::admit(&view, None, request.level)?);
+            transaction.preconditions.extend(admitted);
+            let transaction = with_name(transaction, &view, id, machine);
             let transaction = shown.consume(&format!("member/{id}"), &request.attempt, transaction);
             if self.commit(transaction).await?.is_some() {
                 tracing::info!(

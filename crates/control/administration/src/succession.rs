@@ -9,7 +9,7 @@ use super::{RegistrarError, later};
 use crate::limits::REPLACEMENT_MARGIN;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
-use pontoon_identity::{Revoked, Target};
+use pontoon_identity::{Revoked, Target, internal::MACHINE_REMOVED};
 use pontoon_state::records::{Record as _, Revocation, Token};
 use pontoon_state::{Transaction, View};
 use std::time::Duration;
@@ -88,7 +88,7 @@ pub fn revoked(view: &View) -> Revoked {
     let revoked = Revoked::new(Revocation::all(view).filter_map(|(name, record)| {
         let target = Target::parse(&name).ok()?;
         if let Target::Node(node) = &target
-            && is_of_join(&record)
+            && (is_of_join(&record) || record.reason == MACHINE_REMOVED)
         {
             replaced.push(node.clone());
         }

@@ -11,6 +11,7 @@ use pontoon_world::manual::{ManualClock, world};
 use std::time::Duration;
 
 mod late_renewal;
+mod names;
 
 const DAY: Duration = Duration::from_hours(24);
 

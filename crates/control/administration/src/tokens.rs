@@ -19,7 +19,7 @@ pub struct Wanted {
     pub role: Role,
     /// For how long; zero for the usual.
     pub ttl: Duration,
-    /// For an agent: its only name; empty for any.
+    /// The machine that it replaces; empty for any.
     pub node_name: String,
 }
 
@@ -57,11 +57,6 @@ impl Registrar {
             )));
         }
         if !wanted.node_name.is_empty() {
-            if wanted.role == Role::Server {
-                return Err(RegistrarError::Invalid(
-                    "node_name: only an agent's token is for a node".into(),
-                ));
-            }
             super::agents::check_name(&wanted.node_name)?;
         }
         let now = self.world.now();

@@ -1,4 +1,4 @@
-//! Who gets how much of a server (docs/concepts/flow-control.md).
+//! Who gets how much of a server (docs/contributing/behaviour/core.md).
 //!
 //! - [`places`] count what is open: requests, watches, connections. Watches count apart, so that
 //!   informers cannot starve requests.

@@ -117,7 +117,7 @@ impl Recovery {
         &self.volumes
     }
 
-    /// Its objects, in the format of `pontoon cluster backup`.
+    /// Its objects, in the format of `pontoon backup save`.
     #[must_use]
     pub fn archive(&self) -> Bytes {
         self.archive.clone()

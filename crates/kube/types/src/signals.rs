@@ -84,6 +84,9 @@ pub struct RouteTraffic {
     pub slow: Tally,
     /// The recent requests with a status of 400 or more, by status. 499 is a client that gave up.
     pub statuses: BTreeMap<u16, u64>,
+    /// The gateway's reason, if it made the latest 502 itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bad_gateway: Option<String>,
     /// The mean time to the start of the response, of recent requests.
     pub latency_millis: u32,
     /// The same before it became slow, if that is known.

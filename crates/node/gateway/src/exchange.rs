@@ -105,7 +105,7 @@ impl Exchange {
             trace.count(status);
         }
         if let Some(rule) = &self.rule {
-            self.observation.count(rule, self.pod, status);
+            self.observation.count(rule, self.pod, status, self.refusal);
         }
     }
 

@@ -64,7 +64,9 @@ pub mod internal {
     pub use crate::gateway::{Change, set_counts_traffic, take_traffic};
     pub use crate::metrics::route_metrics;
     pub use crate::process::supervisor::apply;
-    pub use crate::traffic::{Latency, Outcome, OutcomeCount, RouteKey, TrafficSamples};
+    pub use crate::traffic::{
+        BadGateway, Latency, Outcome, OutcomeCount, RouteKey, TrafficSamples,
+    };
 }
 
 /// A connection with or without TLS.

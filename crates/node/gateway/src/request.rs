@@ -99,7 +99,7 @@ fn find(head: &mut Parts, exchange: &mut Exchange) -> Result<Found, Refusal> {
             exchange.observation.since = None;
             exchange
                 .observation
-                .count(rule, None, StatusCode::NOT_FOUND.as_u16());
+                .count(rule, None, StatusCode::NOT_FOUND.as_u16(), None);
         }
     }
     let (site, greeted_another, rule) = found?;

@@ -6,6 +6,7 @@
 
 use crate::exchange::CANCELLED;
 use crate::limits::{OUTCOME_IDLE_TAKES_COUNT, OUTCOMES_COUNT, SLOW_RESPONSE_TIME};
+use crate::refusal::Refusal;
 use crate::rule::Rule;
 use crate::upload::Upload;
 use arc_swap::ArcSwap;
@@ -40,6 +41,44 @@ pub struct Outcome {
     pub status: u16,
     /// How soon the response began, or the client left.
     pub latency: Latency,
+    /// Set if the gateway made the 502 itself. An older gateway does not say.
+    #[serde(default)]
+    pub bad_gateway: Option<BadGateway>,
+}
+
+/// Why the gateway got no answer from a pod.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum BadGateway {
+    /// The pod's certificate failed the check.
+    Untrusted,
+    /// No pod accepted a connection.
+    Unreachable,
+    /// What came back is not HTTP, or ends early.
+    Broken,
+}
+
+impl BadGateway {
+    const ALL: [(Refusal, Self); 3] = [
+        (Refusal::UNTRUSTED, Self::Untrusted),
+        (Refusal::UNREACHABLE, Self::Unreachable),
+        (Refusal::BROKEN, Self::Broken),
+    ];
+
+    fn of(refusal: Refusal) -> Option<Self> {
+        Self::ALL.iter().find(|it| it.0 == refusal).map(|it| it.1)
+    }
+
+    /// For `pontoon why`.
+    #[must_use]
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::Untrusted => Refusal::UNTRUSTED.1,
+            Self::Unreachable => Refusal::UNREACHABLE.1,
+            Self::Broken => {
+                "the pod closed the connection without a valid answer, as one does that crashes or expects TLS on that port"
+            }
+        }
+    }
 }
 
 /// How long a client waited for the start of a response.
@@ -220,7 +259,13 @@ impl Observation {
     }
 
     /// Only the first call counts.
-    pub(crate) fn count(&mut self, rule: &Rule, pod: Option<SocketAddr>, status: u16) {
+    pub(crate) fn count(
+        &mut self,
+        rule: &Rule,
+        pod: Option<SocketAddr>,
+        status: u16,
+        refusal: Option<Refusal>,
+    ) {
         self.end_wait();
         let Phase::Body { waited, .. } = std::mem::replace(&mut self.phase, Phase::Done) else {
             return;
@@ -238,6 +283,7 @@ impl Observation {
                 Some(time) if time > SLOW_RESPONSE_TIME => Latency::Slow,
                 Some(_) => Latency::Fast,
             },
+            bad_gateway: refusal.and_then(BadGateway::of),
         };
         rule.traffic(self.backend)
             .add(outcome, waited.unwrap_or_default());
@@ -277,6 +323,7 @@ mod tests {
                 pod: Some(number.to_be_bytes().into()),
                 status: 200,
                 latency: Latency::Fast,
+                bad_gateway: None,
             };
             counters.add(outcome, Duration::ZERO);
         }

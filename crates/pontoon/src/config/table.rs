@@ -20,7 +20,7 @@ pub(crate) const GROUPS: &[(&str, &[Setting])] = &[
         Setting::new(ALL, "data-dir", "DIR")
             .help("The directory for all data [default: pontoon/dev in the user's data directory; pontoon/agent for an agent]"),
         Setting::new(ALL, "node-name", "NAME")
-            .help("The node's name [default: the name in the data directory, or else the host's name]"),
+            .help("The machine's name in the cluster [default: the name that it has had, or else the host's name]"),
         Setting::new(CONTROL, "listen", "ADDR:PORT").or("127.0.0.1:6443")
             .help("The address of the API; port 0 picks a free port"),
         Setting::new(SERVER, "advertise", "HOST[:PORT]")

@@ -8,7 +8,7 @@ const HEAD: &str = "\
 # Annotations and labels
 
 These are Pontoon's own. Values are strings, so put `\"true\"` and numbers in quotes. Those of ingress-nginx
-that Pontoon follows are in [Ingress](../guides/ingress.md#annotations).
+that Pontoon follows are in [Ingress](../reference/ingress-annotations.md#annotations).
 ";
 
 /// Headings, and under each `KEY | ON | MEANING`.

@@ -7,7 +7,7 @@ use clap::{Arg, Command};
 const HEAD: &str = "\
 # Commands
 
-`--help` prints the same for each command. [The command line](../guides/command-line.md) explains output and
+`--help` prints the same for each command. [The command line](command-line.md) explains kubeconfigs and
 exit codes. A command also takes the global flags of the commands above it.
 ";
 

@@ -218,10 +218,7 @@ fn the_page_is_current() {
     }
     let audiences = [
         ("users, by their RBAC roles", users),
-        (
-            "[administrators](../guides/access.md#roles)",
-            administrators,
-        ),
+        ("[administrators](../guides/teams.md#roles)", administrators),
         ("Pontoon's own programs; do not call them", internal),
     ];
     let rows = audiences.map(|(who, names)| [who.to_owned(), names.join(", ")]);

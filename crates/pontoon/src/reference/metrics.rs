@@ -10,7 +10,7 @@ const HEAD: &str = "\
 
 These are Pontoon's own Prometheus metrics. Histograms of times have buckets from 50 µs to 30 s. Only the
 leader has those of `reconcile`, `scheduler` and `acme`. The usual `process_*` metrics exist as well.
-[Observing](../guides/observing.md) explains scraping, alerts, and the series that have Kubernetes' names.
+[The guide](../guides/metrics.md) explains scraping, alerts, and the series that have Kubernetes' names.
 ";
 
 fn package(path: &str) -> &str {

@@ -12,7 +12,7 @@ to an agent. The last column names [settings](settings.md). [`pontoon dev`](../g
 without root listens on 127.0.0.1.
 
 Node ports, load balancers and host ports are open even if the node's firewall denies by default.
-[An explicit denial](../concepts/network.md#closing-a-published-port) closes them.
+[An explicit denial](../guides/firewall.md#close-a-published-port) closes them.
 ";
 
 /// The value of a number or a range that its crate does not export.
@@ -42,7 +42,7 @@ fn the_page_is_current() {
         ["80, 443", "TCP", "nodes", "visitors", "[Ingresses](../guides/ingress.md)", "`gateway-ports`"],
         [&vxlan, "UDP", "nodes", "nodes", "VXLAN, for [pods on other links](../concepts/network.md)", ""],
         [&wireguard, "UDP", "nodes", "nodes", "WireGuard, when nodes [encrypt](../guides/encryption.md)", ""],
-        [&kubelet, "TCP", "nodes", "nodes, Prometheus", "[images](../guides/image-sharing.md), and kubelet's metrics, statistics, pods and logs", "`kubelet-port`"],
+        [&kubelet, "TCP", "nodes", "nodes, Prometheus", "[images](../guides/images.md#how-nodes-share-images), and kubelet's metrics, statistics, pods and logs", "`kubelet-port`"],
         ["10256", "TCP", "nodes", "load balancers", "[the node's health](../guides/load-balancers.md#health-of-a-node)", "`kubelet-port`"],
         ["10249", "TCP", "nodes", "their own programs, at 127.0.0.1", "kube-proxy's `/proxyMode`", "`kubelet-port`"],
         ["off", "TCP", "nodes", "Prometheus", "the agent's health and metrics", "`metrics-listen`"],

@@ -1,4 +1,4 @@
-//! `pontoon cluster restore --from TARGET`: the archive comes from a backup target, and the new
+//! `pontoon restore cluster --from TARGET`: the archive comes from a backup target, and the new
 //! cluster gets its volumes back from there.
 
 use anyhow::{anyhow, bail};

@@ -30,7 +30,7 @@ impl SharedAddress {
         let announcer = Arc::new(Announcer::new(Tenure::Process, None));
         announcer.check(ip).map_err(|error| match error.kind() {
             io::ErrorKind::Other => anyhow!("--shared-address {ip}: {error}; choose an unused address of the servers' network"),
-            _ => anyhow!("--shared-address {ip}: {error}; the server needs CAP_NET_ADMIN and CAP_NET_RAW (docs/concepts/several-servers.md)"),
+            _ => anyhow!("--shared-address {ip}: {error}; the server needs CAP_NET_ADMIN and CAP_NET_RAW (docs/concepts/servers.md)"),
         })?;
         let own = api.local_addr()?;
         let address = SocketAddr::new(ip, own.port());

@@ -9,4 +9,5 @@ pub mod marker {
 pub mod quota {
     pub use crate::quota::*;
 }
+pub use crate::server_name::ServerName;
 pub use crate::span::Span;

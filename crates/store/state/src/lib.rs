@@ -55,9 +55,10 @@ pub mod replica;
 pub mod requests;
 pub mod restore;
 pub mod seeded;
+#[doc(hidden)]
+mod server_name;
 mod slot;
 pub mod solo;
-#[doc(hidden)]
 mod span;
 mod summary;
 pub mod tally;

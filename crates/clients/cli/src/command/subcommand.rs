@@ -7,10 +7,11 @@ use crate::{console::Console, error::CliError, exit};
 use crate::{
     invocation::Invocation,
     verbs::{
-        ack, annotate, api_resources, apply, attach, backup, can_i, cluster, completion, compose,
-        config, cordon, cp, create, delete, describe, diff, drain, edit, events, exec, explain,
-        expose, get, history, image, label, logs, patch, plan, port_forward, proxy, rebalance,
-        replace, restore, rollout, run, scale, set, taint, top, undo, version, volume, wait, why,
+        access, ack, annotate, api_resources, apply, attach, backup, can_i, cluster, completion,
+        compose, config, cordon, cp, create, delete, describe, diff, drain, edit, events, exec,
+        explain, expose, get, history, image, label, logs, patch, plan, port_forward, proxy,
+        rebalance, replace, restore, rollout, run, scale, set, taint, top, undo, version, volume,
+        wait, why,
     },
 };
 use futures::future::LocalBoxFuture;
@@ -36,6 +37,7 @@ pub(crate) enum Subcommand {
     /// Show what apply would change, and change nothing.
     Plan(plan::PlanArgs),
     /// Show how files differ from the cluster.
+    #[command(hide = true)]
     Diff(diff::DiffArgs),
     /// Create objects from files or from flags.
     Create(create::CreateArgs),
@@ -95,7 +97,10 @@ pub(crate) enum Subcommand {
     ApiResources(api_resources::ApiResourcesArgs),
     /// Show the fields of a type.
     Explain(explain::ExplainArgs),
-    /// Manage the servers of the cluster.
+    /// Give a person or a program a kubeconfig with a role, or take it back.
+    #[command(subcommand)]
+    Access(access::Access),
+    /// Manage the machines of the cluster.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
     /// Show the contexts of the kubeconfig, and choose one.
@@ -147,6 +152,7 @@ impl Subcommand {
         Box::pin(async move {
             let result = self.dispatch(open, invocation, console).await;
             result.unwrap_or_else(|error| {
+                let error = error.for_kubeconfig(invocation);
                 if let Some(report) = error.report() {
                     console.note(&report);
                 }
@@ -200,10 +206,14 @@ impl Subcommand {
             Self::Image(args) => Box::pin(args.run(session()?, console)),
             Self::ApiResources(args) => Box::pin(args.run(session()?, console)),
             Self::Explain(args) => Box::pin(args.run(open, console)),
+            Self::Access(args) => Box::pin(args.run(session()?, invocation, console)),
             Self::Cluster(args) => Box::pin(args.run(open, invocation, console)),
             Self::Config(args) => return args.run(&invocation.globals, surroundings, console),
             Self::Version(args) => Box::pin(args.run(open(), surroundings.version, console)),
             Self::Completion(args) => return args.run(surroundings, console),
+            Self::Backup(backup::Backup::Save(args)) if args.verify.is_some() => {
+                return args.check(console);
+            }
             Self::Backup(args) => Box::pin(args.run(session()?, console)),
             Self::Restore(args) => Box::pin(args.run(session()?, console)),
             Self::Volume(args) => Box::pin(args.run(session()?, console)),

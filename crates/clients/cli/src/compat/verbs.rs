@@ -294,7 +294,7 @@ impl From<UserCommand> for Subcommand {
             UserCommand::Image(args) => Self::Image(args),
             UserCommand::ApiResources(args) => Self::ApiResources(args),
             UserCommand::Explain(args) => Self::Explain(args),
-            UserCommand::Cluster(args) => Self::Cluster(ClusterCommand::Common(args)),
+            UserCommand::Cluster(args) => Self::Cluster(args.into()),
             UserCommand::Config(args) => Self::Config(args),
             UserCommand::Version(args) => Self::Version(args),
             UserCommand::Completion(args) => Self::Completion(args),

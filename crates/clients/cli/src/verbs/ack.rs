@@ -50,7 +50,17 @@ impl AckArgs {
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let terms = self.terms(session)?;
-        let (holder, own) = Box::pin(Holder::find(session, &self.target)).await?;
+        let (mut holder, own) = Box::pin(Holder::find(session, &self.target)).await?;
+        // A server's id stands for its name.
+        if let Some(server) = holder.unstored.as_mut().filter(|it| it.kind == "Server") {
+            let faults = Box::pin(visible_faults(session)).await;
+            if let Some(fault) = faults
+                .into_iter()
+                .find(|it| it.member.to_string() == server.name)
+            {
+                server.name = fault.name;
+            }
+        }
         let named = holder.unstored.as_ref().unwrap_or(&holder.object);
         if self.remove {
             let remove = |all: &mut Acknowledgements| match &holder.unstored {

@@ -45,6 +45,9 @@ pub enum Backup {
     /// Restore the latest backup of a namespace into an isolated one, test it, and remove it.
     #[doc(hidden)]
     Rehearse(rehearse::RehearseArgs),
+    /// Save the cluster's objects and keys in one file, without volumes, or check such a file.
+    #[doc(hidden)]
+    Save(super::cluster::backup::BackupArgs),
 }
 
 /// Arguments of `backup now`.
@@ -89,6 +92,7 @@ impl Backup {
     ) -> Result<u8, CliError> {
         match self {
             Self::Target(args) => args.run(session, console).await,
+            Self::Save(args) => Box::pin(args.run(session, console)).await,
             Self::Now(args) => now(&args, session, console).await,
             Self::Cancel => cancel(session, console).await,
             Self::Rehearse(args) => Box::pin(args.run(session, console)).await,

@@ -260,7 +260,7 @@ impl DeleteArgs {
         deleted: &[(Subject, String)],
     ) -> Result<(), CliError> {
         let limit = (self.timeout > Duration::ZERO).then_some(self.timeout);
-        let progress = Progress::new(console.terminal(), "waiting".to_owned());
+        let progress = Progress::new(console, "waiting".to_owned());
         for (subject, uid) in deleted {
             progress.set(format!("waiting until {} is gone", subject.shown()));
             if !watching::until_gone(session, subject, uid, limit).await? {

@@ -188,7 +188,7 @@ fn rows(node: &str, image: &Image) -> Vec<Vec<String>> {
 /// All nodes pull at the same time. The spinner shows the first one that has not finished.
 async fn pull(args: &NameArgs, session: &Session, console: &mut Console) -> Result<u8, CliError> {
     let nodes = args.place.find(session).await?;
-    let progress = Progress::new(console.terminal(), "pulling".to_owned());
+    let progress = Progress::new(console, "pulling".to_owned());
     // What each node said last; none when it has finished.
     let states = watch::Sender::new(vec![Some(String::new()); nodes.len()]);
     let note = |index: usize, state: Option<String>| {
@@ -284,7 +284,7 @@ async fn load(args: &LoadArgs, session: &Session, console: &mut Console) -> Resu
         }
         let input = if standard { console.take_input() } else { None };
         let archive = open(&args.file, input).await?;
-        let progress = Progress::new(console.terminal(), format!("loading on node {node}"));
+        let progress = Progress::new(console, format!("loading on node {node}"));
         let archive = counted(archive, total_bytes, &node, progress.setter());
         let order = args.place.order(&node, &Order::Load(true));
         let answer = session.client.follow_images(order, archive, drop).await;

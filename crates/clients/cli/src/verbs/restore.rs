@@ -122,7 +122,7 @@ impl RestoreArgs {
             false => request.namespace.clone(),
         };
         let client = session.client.clone().with_deadline(TARGET_DEADLINE);
-        let progress = Progress::new(console.terminal(), "reading the backup target".into());
+        let progress = Progress::new(console, "reading the backup target".into());
         let plan = Backups(&client).restore(request.clone()).await?;
         drop(progress);
         console.print(&preview(&plan, &destination))?;
@@ -227,7 +227,7 @@ impl RestoreArgs {
         if request.namespace.is_empty() && request.lost_node.is_empty() {
             return Err(CliError::hinted(
                 "name one PVC, namespace or node: pvc/NAME, namespace/NAME or node/NAME",
-                "`pontoon cluster restore` restores a whole cluster",
+                "`pontoon restore cluster` restores a whole cluster",
             ));
         }
         Ok(request)

@@ -65,7 +65,7 @@ pub(super) async fn await_bound(
     timeout: Option<Duration>,
 ) -> Result<(), CliError> {
     let waiting = format!("PVC {namespace}/{claim} is not bound to volume {volume} yet");
-    let progress = Progress::new(console.terminal(), waiting.clone());
+    let progress = Progress::new(console, waiting.clone());
     let decide = |object: Option<&Value>| {
         let known: PersistentVolumeClaim = object.map(lenient).unwrap_or_default();
         if known.spec.as_ref().and_then(|it| it.volume_name.as_ref()) != Some(volume) {

@@ -169,10 +169,7 @@ impl UndoArgs {
             "waiting until the deletion of {} has ended",
             awaited(&answer)
         ));
-        let (began, _progress) = (
-            Instant::now(),
-            Progress::new(console.terminal(), "waiting".into()),
-        );
+        let (began, _progress) = (Instant::now(), Progress::new(console, "waiting".into()));
         while !answer.awaited.is_empty() && !self.is_refused(&answer) {
             if began.elapsed() >= self.timeout {
                 return Err(CliError::hinted(

@@ -55,7 +55,7 @@ impl WaitArgs {
                 _ => Err(CliError::usage("no matching resources found")),
             };
         }
-        let progress = Progress::new(console.terminal(), "waiting".to_owned());
+        let progress = Progress::new(console, "waiting".to_owned());
         for subject in subjects {
             let shown = subject.shown();
             progress.set(format!("waiting for {shown}"));

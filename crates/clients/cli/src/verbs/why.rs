@@ -85,7 +85,7 @@ impl WhyArgs {
                 };
                 let servers = Box::pin(servers::visible_faults(session)).await;
                 let trial = Box::pin(super::cluster::trial::notice(session)).await;
-                return Ok((Report::of_survey(servers, survey, trial), None));
+                return Ok((Report::of_survey(&servers, survey, trial), None));
             }
             [one] => vec![arguments::object(session, one).await?],
             several => match arguments::asked(session, several).await? {

@@ -9,8 +9,10 @@ use maud::{Markup, html};
 use pontoon_api::kinds::duration::human;
 use pontoon_client::ClientError;
 use pontoon_client::internal::Backups;
-use pontoon_client::internal::messages::{BackupStatus, BackupStatusRequest};
-use pontoon_client::messages::{ListCertificatesResponse, Member, StatusResponse};
+use pontoon_client::internal::messages::{
+    BackupStatus, BackupStatusRequest, Member, StatusResponse,
+};
+use pontoon_client::messages::ListCertificatesResponse;
 use pontoon_identity::{CertificateSummary, Validity};
 
 /// A server that the leader has not heard for so long has missed many heartbeats.
@@ -22,7 +24,9 @@ pub fn panels(view: &View<'_>) -> Markup {
     let status = view.ask(
         "servers".to_owned(),
         limits::QUICK_AGE,
-        |cluster| async move { permitted(Box::pin(cluster.client().status()).await) },
+        |cluster| async move {
+            permitted(Box::pin(pontoon_client::internal::status(cluster.client())).await)
+        },
     );
     let request = BackupStatusRequest {
         namespace: view.scope.to_owned(),
@@ -74,7 +78,8 @@ fn servers(status: &StatusResponse) -> Markup {
             _ if member.voter => state(Tone::Well, "Follower"),
             _ => state(Tone::Busy, "Learner"),
         };
-        html! { p.pair { span { (member.api.trim_start_matches("https://")) " " span.muted { "v" (member.version) } } (role) } }
+        let address = member.api.trim_start_matches("https://");
+        html! { p.pair { span { (member.name) " " span.muted { (address) " v" (member.version) } } (role) } }
     };
     html! { @for member in &status.members { (line(member)) } }
 }

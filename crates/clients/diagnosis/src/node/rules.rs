@@ -1,6 +1,6 @@
 //! The verdict on a node, and what its faults mean for its pods.
 
-use super::{Fault, Harm};
+use super::{Fault, Harm, held};
 use crate::{
     backups,
     finding::Level,
@@ -81,6 +81,7 @@ pub(crate) fn verdict(look: &Lookup<'_>, node: &Node) -> Verdict {
         }
         .advising(fault.next);
     }
+    verdict = held::of_node(look, verdict, node);
     if health.is_down()
         && let Some(command) = backups::node_restore(look, "", &node.name)
     {
@@ -157,6 +158,7 @@ pub(crate) fn under(look: &Lookup<'_>, mut verdict: Verdict, pod: &Pod) -> Verdi
         let evidence = Evidence::own_node_fault(fault.on(node));
         verdict = verdict.because(evidence).see(node);
     }
+    let verdict = held::of_pod(look, verdict, pod, node);
     match ignored_features(node, pod) {
         Some(features) => verdict
             .raise(

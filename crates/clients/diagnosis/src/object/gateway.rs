@@ -18,7 +18,7 @@ macro_rules! structs {
 structs! {
     ClassSpec { controller_name: String }
     GatewaySpec { gateway_class_name: String, parent_ref: Reference, listeners: Vec<Listener> }
-    Listener { port: i32, protocol: String, tls: Tls }
+    Listener { hostname: Option<String>, port: i32, protocol: String, tls: Tls }
     Tls { certificate_refs: Vec<Reference> }
     GatewayStatus { addresses: Vec<Address>, listeners: Vec<ListenerStatus> }
     Address { value: String }

@@ -32,6 +32,14 @@ pub(super) fn is_interruption(pod: &Pod, ended: &Terminated) -> bool {
         || time(&ended.started_at).is_some_and(|it| Some(it) < sandbox)
 }
 
+/// Some workers exit after so many tasks. A liveness probe can end a program with 0 too.
+pub(crate) fn is_voluntary(pod: &Pod, container: &str, ended: &Terminated) -> bool {
+    ended.exit_code == 0
+        && pod
+            .container(container)
+            .is_some_and(|it| it.liveness_probe.is_none())
+}
+
 fn is_oom(ended: &Terminated) -> bool {
     ended.reason.text() == "OOMKilled"
 }

@@ -38,7 +38,7 @@ fn unsteady(look: &Lookup<'_>, pod: &Pod, status: &ContainerStatus) -> Option<Ve
         && look.is_recent(started, SETTLED_SECONDS)
         && !status
             .last_exit()
-            .is_some_and(|it| crash::is_interruption(pod, it))
+            .is_some_and(|it| crash::is_interruption(pod, it) || crash::is_voluntary(pod, name, it))
     {
         let state = State::between_crashes(name);
         return Some(crash::verdict(look, state, pod, status));

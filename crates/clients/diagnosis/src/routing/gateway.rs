@@ -29,9 +29,18 @@ pub(crate) fn verdict(look: &Lookup<'_>, it: &Gateway) -> Verdict {
     } else {
         with_listeners(served(look, it, it), it)
     };
-    let listeners = it.spec.listeners.iter();
-    let secrets = listeners.flat_map(|it| &it.tls.certificate_refs);
-    certificates::expiry(look, verdict, secrets.map(|to| to.resolve(it)).collect())
+    let sections = it.spec.listeners.iter().map(|listener| {
+        let secrets = listener
+            .tls
+            .certificate_refs
+            .iter()
+            .map(|to| to.resolve(it));
+        (
+            Vec::from_iter(listener.hostname.as_deref()),
+            secrets.collect(),
+        )
+    });
+    certificates::check(look, verdict, sections)
 }
 
 pub(crate) fn tls_policy(policy: &TlsPolicy) -> Verdict {

@@ -51,8 +51,11 @@ pub(crate) fn verdict(look: &Lookup<'_>, ingress: &Ingress) -> Verdict {
         Some(Some(note)) => served(look, ingress, &note),
     };
     let (namespace, tls) = (&*ingress.namespace, ingress.spec.tls.items());
-    let secrets = tls.map(|it| (namespace, it.secret_name.text())).collect();
-    let verdict = certificates::expiry(look, verdict, secrets);
+    let sections = tls.map(|it| {
+        let hosts = it.hosts.items().map(String::as_str).collect();
+        (hosts, vec![(namespace, it.secret_name.text())])
+    });
+    let verdict = certificates::check(look, verdict, sections);
     let verdict = with_backends(look, verdict, namespace, backends(ingress));
     with_auth_server(look, verdict, ingress)
 }

@@ -311,9 +311,7 @@ fn restarts(look: &Lookup<'_>, pod: &Pod, it: &ContainerStrain) -> Option<Sympto
     {
         return None;
     }
-    // Some workers exit after so many tasks.
-    let is_voluntary = exit.exit_code == 0 && pod.container(name)?.liveness_probe.is_none();
-    let level = if is_voluntary {
+    let level = if crate::pod::crash::is_voluntary(pod, name, exit) {
         Level::Notice
     } else {
         risk_unless_batch(pod)

@@ -114,6 +114,11 @@ pub(super) fn verdict(look: &Lookup<'_>, mut verdict: Verdict, route: &Head) -> 
                     .contains_key(&outage::GAVE_UP)
                     .then_some(Evidence::ClientsGaveUp),
             )
+            .because(
+                (traffic.bad_gateway.as_ref())
+                    .filter(|_| traffic.statuses.contains_key(&502))
+                    .map(Evidence::gateway_answered),
+            )
             .because(is_quiet.then(|| tally::evidence(&traffic.errors)))
             .because(usual.map(Evidence::usual_latency));
         verdict = verdict.because(is_misrouted.then_some(Evidence::NeverSucceeded));

@@ -12,14 +12,36 @@ use pontoon_types::internal::suggest;
 impl Finding {
     /// The fault of a server. The subject's kind is `Server`, which the API does not serve.
     #[must_use]
-    pub fn of_server(member: u64, area: &str, message: &str) -> Self {
+    pub fn of_server(name: impl std::fmt::Display, area: &str, message: &str) -> Self {
         Verdict::unhealthy(State::server_fault(area, message))
-            .next(suggest!("pontoon cluster check"))
-            .about(Subject::new("Server", "", &member.to_string()))
+            .next(suggest!("pontoon cluster status"))
+            .about(Subject::new("Server", "", &name.to_string()))
     }
 }
 
 impl Survey {
+    /// Puts the faults of servers first. A silent server whose node is down too is one dead machine.
+    pub fn add_server_faults(&mut self, faults: impl DoubleEndedIterator<Item = Finding>) {
+        for fault in faults.rev() {
+            let is_silent =
+                matches!(&fault.state, State::ServerFault { area, .. } if area == "majority");
+            let is_own_node = |it: &Finding| {
+                use State::{NodeAgentSilent, NodeSuspected, NodeUnreachable};
+                it.subject == Subject::new("Node", "", &fault.subject.name)
+                    && matches!(it.state, NodeUnreachable | NodeSuspected | NodeAgentSilent)
+            };
+            let node = self
+                .causes
+                .iter()
+                .position(|it| is_silent && is_own_node(&it.0));
+            match (node, self.unless_acknowledged(fault)) {
+                (Some(node), Some(fault)) => self.causes[node].1.insert(0, fault),
+                (None, Some(fault)) => self.causes.insert(0, (fault, Vec::new())),
+                (_, None) => {}
+            }
+        }
+    }
+
     /// Takes the fault of a server if it is acknowledged, and otherwise gives it back.
     pub fn unless_acknowledged(&mut self, mut fault: Finding) -> Option<Finding> {
         let Some(record) = self.cluster_acknowledgements.covering(&fault) else {
@@ -84,6 +106,29 @@ pub(crate) fn renew<F: Clone>(
 #[cfg(test)]
 mod tests {
     use crate::alerts::tests::survey;
+
+    #[test]
+    fn a_dead_machine_is_one_fault() {
+        let mut found = survey(&["Node /a", "Node /b"]);
+        found.causes[0].0.state = crate::wording::State::NodeUnreachable;
+        let faults = [("a", "majority"), ("a", "disk"), ("b", "majority")];
+        found.add_server_faults(
+            faults
+                .iter()
+                .map(|it| super::Finding::of_server(it.0, it.1, "")),
+        );
+        let causes = found
+            .causes
+            .iter()
+            .map(|it| (&*it.0.subject.kind, &*it.0.subject.name, it.1.len()));
+        let expected = [
+            ("Server", "a", 0),
+            ("Server", "b", 0),
+            ("Node", "a", 1),
+            ("Node", "b", 0),
+        ];
+        assert_eq!(Vec::from_iter(causes), expected);
+    }
 
     #[test]
     fn a_newer_look_at_one_namespace_leaves_the_others() {

@@ -36,7 +36,7 @@ codes! {
         "{address} is not reached from here. Open TCP port {port} between servers.";
     CaRotation(since, step: u64, steps: u64) =
         "The CAs are being replaced since {since}, at step {step} of {steps}. Until the end the old keys \
-        work, nothing joins, and no backup goes to the target. `pontoon cluster replace-authorities` shows what it \
+        work, nothing joins, and no backup goes to the target. `pontoon cluster rotate authorities` shows what it \
         waits for.";
     OldCertificate(node, advice) = "Node {node} has a certificate of the old CA. Next: {advice}";
 

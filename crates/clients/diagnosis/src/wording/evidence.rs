@@ -45,6 +45,7 @@ codes! {
             429 if service.is_empty() => format!("{times} exceeded a limit and got status 503 or 429"),
             _ => format!("{times} got status {status}"),
         })));
+    GatewayAnswered(reason) = "The gateway made the 502 itself: {reason}.";
     NeverSucceeded = "No request to that backend has succeeded lately. Compare the route's paths and rewrites with what the backend serves.";
     HandMadeEndpoints(service, addresses: Vec<String>) = "Service {service} has no selector, so its endpoints do not follow pods. They are {}.", list(addresses);
     CallerNotLocal(service, node) = "The internalTrafficPolicy of Service {service} is Local, and it has no ready pod on the caller's node {node}.";
@@ -241,6 +242,9 @@ codes! {
     OlderVolume(volume, node, command: Command) = "Volume {volume} on node {node} has older data of it, which `{command}` gives back. Only the reclaim policy Retain keeps it for good.";
     JoinOnlySpares = "This is a trial restore: join only spare machines, never a node of the original.";
     StartEmpty = "The cluster has no backup target. If the data is lost for good, delete the PVC and its pods to get an empty volume.";
+    PodHeld(pod) = "Pod {pod} must not run twice, so it waits for this machine without a time limit.";
+    PodHeldFor(pod, left: Age) = "Pod {pod} must not run twice, so it is replaced only in about {left}.";
+    RemovalEndsWait(command) = "If the machine is off and stays off, `{command}` ends the wait.";
     NodeRestorable = "If the machine is gone for good, its volumes can be restored from a backup.";
     DataNode(node) = "Its data is on node {node}.";
     Replicas(primary, current: Vec<String>) = "Its primary is on node {primary}. Its current replicas are on {}.", list(current);
@@ -294,6 +298,8 @@ codes! {
     AuthServerUnhealthy(host, state: State) = "Its authentication server {host} {state}";
     AuthServerMissing(host) = "Its authentication server {host} is a Service that does not exist.";
     SecretExpired(secret, age: Age) = "Secret {secret} needs a new certificate: its own expired {age} ago.";
+    SecretForOtherHosts(secret, names: Vec<String>) = "The certificate in Secret {secret} is for {}.",
+        if names.is_empty() { "no host name: it lacks a subjectAltName".to_owned() } else { list(names) };
     SecretExpiring(secret, left: Age) = "Secret {secret} needs a new certificate: its own expires in {left}.";
     LoadBalancerFirst(port: i32, holder: Subject) =
         "{holder} is a LoadBalancer with port {port} at the same address, and comes before the gateway.";
@@ -305,7 +311,7 @@ codes! {
     enum Demand;
     Resource(resource, amounts: Vec<String>) = "{} {resource}", amounts.join(" + ");
     NodeLabel(key, value) = "a node labelled {key}={value}";
-    Affinity = "what its affinity says";
+    Affinity = "a node that the rules in its spec.affinity allow";
     NodeRule(key, operator, values: Vec<String>) = "a node with {key} {operator}{}", after(" ", &values.join(" or "));
     HostPort(port: i32) = "host port {port}";
     RuntimeClass(name) = "the runtime class {name}";

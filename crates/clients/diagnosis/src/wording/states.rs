@@ -113,7 +113,7 @@ codes! {
     PodNotReported(node) = "waits: node {node} has not reported its state yet.";
     PullingImage(node) = "waits: node {node} is pulling an image for it.";
     ImagePullFailed(container) = "waits: the image of container {container} cannot be pulled.";
-    RootForbidden(container) = "waits: container {container} must not run as root, and might.";
+    RootForbidden(container) = "waits: container {container} has runAsNonRoot, but its user is root or has no numeric id.";
     ConfigMissing(container) = "waits: container {container} uses an object or a key that does not exist.";
     StartFailed(container) = "fails: container {container} cannot be started.";
     Initializing(container) = "is starting: init container {container} has not ended yet.";
@@ -270,6 +270,7 @@ codes! {
     PortNotOpened(port: i32, addresses: Vec<String>) =
         "may not be served at {}: a node could not open port {port}.", list(addresses);
     CertificateExpired(age: Age) = "has a certificate that expired {age} ago.";
+    CertificateMismatch(host) = "has a certificate that is not valid for {host}.";
     CertificateExpiring(left: Age) = "has a certificate that expires in {left}.";
 }
 

@@ -40,7 +40,7 @@ impl Stall {
         match late.last_mut() {
             None => self.0 = None,
             Some(last) if now - *self.0.get_or_insert(now) >= AUTHORITIES_STALLED => {
-                last.push_str(". Start or remove a member that does not answer. Upgrade an old agent, or run `pontoon cluster replace-authorities --leave-behind` in another terminal");
+                last.push_str(". Start or remove a member that does not answer. Upgrade an old agent, or run `pontoon cluster rotate authorities --leave-behind` in another terminal");
             }
             Some(_) => {}
         }

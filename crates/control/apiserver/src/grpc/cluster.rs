@@ -7,7 +7,7 @@ use crate::rest::KUBERNETES;
 use jiff::Timestamp;
 use pontoon_administration::{Issued, MemberView, RegistrarError, Revoke, Wanted};
 use pontoon_identity::{Authorities, CertificateSummary, Role, Target};
-use pontoon_state::internal::quota::used_bytes;
+use pontoon_state::internal::{ServerName, quota::used_bytes};
 use pontoon_state::keys::MemberKeys;
 use pontoon_state::records::{Revocation, Token};
 use pontoon_wire::internal::pontoon::v1 as wire;
@@ -17,12 +17,22 @@ use std::time::Duration;
 use tonic::{Request, Response};
 
 impl Front {
-    async fn membership(&self) -> Response<wire::MembershipResponse> {
+    async fn members(&self) -> Vec<wire::Member> {
         let members = self.server.registrar.members().await;
+        let view = self.server.verbs.replica.view();
+        let named = |found: MemberView| wire::Member {
+            name: ServerName::of(&view, found.id).unwrap_or_default(),
+            ..member(found)
+        };
+        members.into_iter().map(named).collect()
+    }
+
+    async fn membership(&self) -> Response<wire::MembershipResponse> {
+        let members = self.members().await;
         let leader = self.server.verbs.replica.leadership().leader;
         Response::new(wire::MembershipResponse {
             leader_id: leader.unwrap_or(0),
-            members: members.into_iter().map(member).collect(),
+            members,
         })
     }
 }
@@ -47,6 +57,7 @@ pub(super) fn member(found: MemberView) -> wire::Member {
         digest_revision: found.digest.map_or(0, |(revision, _)| revision.0),
         heard_ms: found.progress.heard_ms,
         replaces: found.replaces.unwrap_or(0),
+        name: String::new(),
     }
 }
 
@@ -110,7 +121,7 @@ impl Cluster for Front {
     async fn status(&self, request: Request<wire::StatusRequest>) -> Answer<wire::StatusResponse> {
         caller(&request)?;
         let registrar = &self.server.registrar;
-        let members = registrar.members().await;
+        let members = self.members().await;
         let replica = &self.server.verbs.replica;
         let leadership = replica.leadership();
         // Raft names the last leader until there is another.
@@ -123,7 +134,7 @@ impl Cluster for Front {
             term: leadership.term.0,
             revision: replica.view().revision().0,
             applied_index: replica.applied_index(),
-            members: members.into_iter().map(member).collect(),
+            members,
             answered_by: registrar.membership.me(),
         });
         let view = replica.view();

@@ -147,6 +147,7 @@ fn add(mut all: RouteTraffic, mut part: RouteTraffic) -> RouteTraffic {
         let own = all.statuses.entry(status).or_default();
         *own = own.saturating_add(count);
     }
+    all.bad_gateway = all.bad_gateway.or(part.bad_gateway);
     all.endpoints.extend(part.endpoints);
     all
 }

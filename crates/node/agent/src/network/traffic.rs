@@ -5,7 +5,7 @@ use crate::limits::{
     ROUTE_DETAILS_COUNT, ROUTE_STATUSES_COUNT, ROUTE_WINDOWS_COUNT, USUAL_LATENCY_REQUESTS_COUNT,
 };
 use pontoon_dns::internal::LookupReport;
-use pontoon_gateway::internal::{Latency, OutcomeCount, RouteKey, TrafficSamples};
+use pontoon_gateway::internal::{BadGateway, Latency, OutcomeCount, RouteKey, TrafficSamples};
 use pontoon_types::internal::signals::{
     EndpointTraffic, RECENT_SECONDS, RecentCounter, RollingCounter, RouteTraffic, truncate_fairly,
 };
@@ -16,6 +16,8 @@ use std::time::Duration;
 
 /// The status that the gateway counts for a client that gave up.
 const CLIENT_CLOSED: u16 = 499;
+
+const BAD_GATEWAY: u16 = 502;
 
 #[derive(Default)]
 pub(crate) struct RouteWindows {
@@ -41,6 +43,8 @@ struct Window {
     healthy_latency: MeanLatency,
     usual_latency_millis: Option<u32>,
     statuses: Vec<(u16, RecentCounter)>,
+    /// Of the latest 502.
+    bad_gateway: Option<BadGateway>,
     endpoints: Vec<(IpAddr, Endpoint)>,
 }
 
@@ -129,6 +133,9 @@ impl Window {
         if let Some(pod) = outcome.pod {
             entry(&mut self.endpoints, pod).add(now, count);
         }
+        if outcome.status == BAD_GATEWAY {
+            self.bad_gateway = outcome.bad_gateway;
+        }
         let is_success = outcome.status < 400;
         if is_success {
             self.successes.add(now, count.requests);
@@ -187,6 +194,7 @@ impl Window {
             statuses: statuses
                 .map(|(status, it)| (*status, it.sum(now)))
                 .collect(),
+            bad_gateway: self.bad_gateway.map(|it| it.reason().to_owned()),
             latency_millis: self.latency.recent_millis(now),
             usual_latency_millis: self.usual_latency_millis,
             endpoints: endpoints.filter(|_| is_listed).collect(),
@@ -251,6 +259,7 @@ mod tests {
         let outcome = Outcome {
             pod: Some([10, 244, 0, host].into()),
             status,
+            bad_gateway: None,
             latency: if millis > 1_000 {
                 Latency::Slow
             } else {

@@ -96,7 +96,7 @@ fn successor(known: &[Progress], me: u64, to: Option<u64>) -> Result<u64, Member
     match known.iter().find(|member| member.id == to) {
         _ if to == me => Ok(me),
         None => refused(format!(
-            "member {to} is not a member: see `pontoon cluster members`"
+            "member {to} is not a member: see `pontoon cluster status`"
         )),
         Some(member) if !member.voter => {
             refused(format!("member {to} does not vote yet, and so cannot lead"))

@@ -1,7 +1,7 @@
 //! Files of a stopped replica are damaged at random, and it is opened: each time it says what is wrong and takes no part, or
 //! everything is as it was. Nothing in between: that would be a silent corruption.
 //!
-//! `PONTOON_CORRUPTIONS` says how many; how many were run at most is in docs/concepts/reliability.md.
+//! `PONTOON_CORRUPTIONS` says how many; how many were run at most is in docs/contributing/testing.md.
 
 use crate::members::{commit, leading, put, snapshots_every};
 use crate::single::config;

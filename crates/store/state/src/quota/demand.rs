@@ -10,6 +10,7 @@ use crate::limits::{OBJECT_BYTES, REPORT_GROWTH_BYTES, SCALE_GROWTH_BYTES, SMALL
 use crate::object::{Meta, Object, PODS};
 use crate::raw::RawJson;
 use crate::records::{MEMBERS, REPLACEMENTS, REVOCATIONS, Record as _, TOKENS};
+use crate::server_name::ServerName;
 use crate::view::View;
 use std::sync::Arc;
 
@@ -169,6 +170,7 @@ impl<'a> Put<'a> {
             REPLACEMENTS,
             REVOCATIONS,
             Capacity::RESOURCE,
+            ServerName::RESOURCE,
         ]
         .contains(&resource)
         {

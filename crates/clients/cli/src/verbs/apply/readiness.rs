@@ -32,7 +32,7 @@ pub async fn wait(
     timeout: Duration,
 ) -> Result<u8, CliError> {
     let end = watching::deadline(timeout);
-    let progress = Progress::new(console.terminal(), "waiting".to_owned());
+    let progress = Progress::new(console, "waiting".to_owned());
     let rolling = Box::pin(rolling(session, applied)).await;
     let rolling = match rolling {
         Err(error) if error.is_forbidden() => {

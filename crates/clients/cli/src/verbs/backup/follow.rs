@@ -24,7 +24,7 @@ impl<'a> Follower<'a> {
                 namespace: namespace.to_owned(),
                 seen: None,
             },
-            progress: Progress::new(console.terminal(), String::new()),
+            progress: Progress::new(console, String::new()),
         }
     }
 

@@ -108,7 +108,7 @@ impl RehearseArgs {
             console.line(&format!("Namespace {name} is rehearsed every {every}. `pontoon backup rehearse` shows the results."))?;
             return Ok(exit::OK);
         }
-        let progress = Progress::new(console.terminal(), String::new());
+        let progress = Progress::new(console, String::new());
         let ended = tokio::select! {
             ended = Box::pin(follow(session, &progress, name, &id)) => Some(ended?),
             Ok(()) = tokio::signal::ctrl_c() => None,

@@ -1,4 +1,4 @@
-//! `cluster replace-authorities`: begins the replacement, shows its steps, and takes the caller's
+//! `cluster rotate authorities`: begins the replacement, shows its steps, and takes the caller's
 //! kubeconfig along.
 
 use crate::{console::Console, error::CliError, exit, kubeconfig};

@@ -1,4 +1,4 @@
-//! `cluster backup`: a file that a cluster can be made of again, written whole or not at all.
+//! `backup save`: a file that a cluster can be made of again, written whole or not at all.
 
 use crate::{console::Console, error::CliError, exit, output::table};
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use std::io::{self, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// Arguments of `cluster backup`.
+/// Arguments of `backup save`.
 #[derive(Debug, clap::Args)]
 pub struct BackupArgs {
     /// The file to write. An existing file is replaced when the backup is complete.

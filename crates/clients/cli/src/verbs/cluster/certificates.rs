@@ -22,6 +22,7 @@ pub enum Certificates {
     /// Show the owner and the serial number of the certificate in a file.
     Show(ShowArgs),
     /// Revoke one certificate.
+    #[command(hide = true)]
     Revoke(RevokeOneArgs),
 }
 
@@ -35,12 +36,15 @@ pub struct ShowArgs {
     pub output: Option<String>,
 }
 
-/// Arguments of `cluster certificates revoke`.
+/// Arguments of `cluster revoke`.
 #[derive(Debug, clap::Args)]
 pub struct RevokeOneArgs {
-    /// The serial number in hexadecimal, as `show` and the servers' logs print it, or
-    /// sha256/FINGERPRINT.
-    #[arg(required_unless_present = "filename", conflicts_with = "filename")]
+    /// node/NAME or user/NAME for all their certificates. For one, serial/HEX as the servers' logs print it, or sha256/HEX.
+    #[arg(
+        value_name = "TARGET",
+        required_unless_present = "filename",
+        conflicts_with = "filename"
+    )]
     pub serial: Option<String>,
     /// A kubeconfig or PEM file with the certificate.
     #[arg(short, long, value_name = "FILE")]
@@ -53,7 +57,7 @@ pub struct RevokeOneArgs {
     pub output: Option<String>,
 }
 
-/// Arguments of `cluster revoke`.
+/// Arguments of `cluster revoke` in the released list of verbs.
 #[derive(Debug, clap::Args)]
 pub struct RevokeArgs {
     /// node/NAME or user/NAME for all their certificates, serial/HEX or sha256/HEX for one.
@@ -82,12 +86,22 @@ impl Certificates {
 }
 
 impl RevokeOneArgs {
-    async fn run(self, session: &Session, console: &mut Console) -> Result<u8, CliError> {
+    pub(super) async fn run(
+        self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
         let (target, expires) = match (&self.serial, &self.filename) {
             (_, Some(file)) => {
                 let summary = summary(file)?;
                 let expires = summary.validity.not_after.to_string();
                 (format!("serial/{}", summary.serial), expires)
+            }
+            (Some(target), None) if target.starts_with("member/") => {
+                return Err(CliError::hinted(
+                    "the certificates of a server cannot be revoked: remove the server",
+                    "pontoon cluster remove NAME",
+                ));
             }
             (Some(serial), None) if serial.contains('/') => (serial.clone(), String::new()),
             (Some(serial), None) => (format!("serial/{serial}"), String::new()),
@@ -97,27 +111,6 @@ impl RevokeOneArgs {
             target,
             reason: self.reason,
             expires,
-        };
-        revoke(wanted, self.output.is_some(), session, console).await
-    }
-}
-
-impl RevokeArgs {
-    pub(crate) async fn run(
-        self,
-        session: &Session,
-        console: &mut Console,
-    ) -> Result<u8, CliError> {
-        if self.target.starts_with("member/") {
-            return Err(CliError::hinted(
-                "the certificates of a server cannot be revoked: remove the server",
-                "pontoon cluster remove ID",
-            ));
-        }
-        let wanted = RevokeCertificatesRequest {
-            target: self.target,
-            reason: self.reason,
-            expires: String::new(),
         };
         revoke(wanted, self.output.is_some(), session, console).await
     }

@@ -1,8 +1,11 @@
 //! `cluster enable-gateway-api`: the definitions of Gateway API, a class, and roles.
 
+use crate::limits::ESTABLISHED_TIMEOUT;
 use crate::verbs::{apply::transaction, written};
 use crate::{console::Console, error::CliError, exit, manifests};
-use pontoon_operations::internal::Session;
+use pontoon_diagnosis::fields;
+use pontoon_operations::internal::{Found, Session, Subject, watching};
+use serde_json::Value;
 
 const DEFINITIONS: &[u8] = include_bytes!("../../../data/gateway-api.yaml.gz");
 const CLASS: &str = include_str!("../../../data/gateway-class.yaml");
@@ -31,6 +34,32 @@ pub(super) async fn enable(session: &Session, console: &mut Console) -> Result<u
         let applied =
             transaction::send(session, console, &missing, session.write_options(false)).await?;
         written::report_applied(console, None, &applied, written::DryRun::None)?;
+        for (created, _) in applied
+            .iter()
+            .filter(|it| it.0.resource.kind == "CustomResourceDefinition")
+        {
+            Box::pin(await_established(created, session)).await?;
+        }
     }
     Ok(exit::OK)
+}
+
+/// The next command may use the new kind.
+async fn await_established(definition: &Found, session: &Session) -> Result<(), CliError> {
+    let decide = |now: Option<&Value>| {
+        let condition = now.and_then(|it| fields::condition(it, "Established"));
+        Ok::<_, CliError>(
+            condition
+                .filter(|it| fields::text(it, "/status") == "True")
+                .map(drop),
+        )
+    };
+    let subject = Subject::from(definition);
+    let established = watching::until(session, &subject, Some(ESTABLISHED_TIMEOUT), decide).await?;
+    established.ok_or_else(|| {
+        CliError::hinted(
+            format!("the CRD {} is not established", subject.name),
+            "see `pontoon why`",
+        )
+    })
 }

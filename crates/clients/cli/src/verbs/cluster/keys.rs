@@ -1,4 +1,4 @@
-//! `cluster keys` and `cluster rotate-key`: what stored data is encrypted with.
+//! `cluster keys` and `cluster rotate data-key`: what stored data is encrypted with.
 
 use crate::{
     console::Console,
@@ -11,12 +11,36 @@ use pontoon_client::messages::{KeyState, MemberKeys};
 use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 
-/// Arguments of `cluster rotate-key`.
+/// Encrypt the data of every server with a new key. Existing data is rewritten in the background.
 #[derive(Debug, clap::Args)]
 pub struct RotateArgs {
     /// Wait until every server that answers has rewritten its data.
     #[arg(long)]
     pub wait: bool,
+}
+
+/// Sign the tokens of service accounts with a new key. Existing tokens keep working.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RotateTokenArgs {
+    /// Make no key, and remove all but the newest. Their tokens stop working.
+    #[arg(long)]
+    pub(super) retire: bool,
+}
+
+impl RotateTokenArgs {
+    pub(super) async fn run(
+        self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        let older = session
+            .client
+            .rotate_token_key(self.retire)
+            .await?
+            .saturating_sub(1);
+        console.line(&format!("the newest key signs tokens; older keys: {older}"))?;
+        Ok(exit::OK)
+    }
 }
 
 pub(super) async fn show(

@@ -232,7 +232,7 @@ async fn upload(session: &Session, console: &mut Console, path: &Path) -> Result
     let mut source = tokio::fs::File::open(path)
         .await
         .map_err(CliError::file(path))?;
-    let progress = Progress::new(console.terminal(), String::new());
+    let progress = Progress::new(console, String::new());
     let (file, mut offset) = (RandomState::new().hash_one(path), 0);
     loop {
         let (mut piece, mut data) = ((&mut source).take(RELEASE_PIECE_BYTES), Vec::new());
@@ -287,7 +287,7 @@ async fn follow(
     kind: i32,
     mut run: MaintenanceRun,
 ) -> Result<MaintenanceRun, CliError> {
-    let progress = Progress::new(console.terminal(), String::new());
+    let progress = Progress::new(console, String::new());
     let mut answered = Instant::now();
     while run.state() == State::Running {
         tokio::time::sleep(FOLLOW_PAUSE).await;

@@ -1,11 +1,13 @@
-//! How members are shown.
+//! `cluster status`: how the servers are doing.
 
+use super::{OutputArgs, trial};
 use crate::output::{json, or_none, table};
-use crate::{console::Console, error::CliError};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_client::internal::StoreUsage;
-use pontoon_client::messages::{Member, StatusResponse};
+use pontoon_client::internal::messages::{Member, StatusResponse};
 use pontoon_diagnosis::internal::Check;
-use pontoon_operations::internal::servers::Fault;
+use pontoon_operations::internal::Session;
+use pontoon_operations::internal::servers::{self, Fault};
 use serde_json::{Value, json};
 
 /// Longer silence than this looks like a server that is down, in milliseconds: many heartbeats.
@@ -23,6 +25,55 @@ pub struct Shown<'a> {
     pub trial: Option<Check>,
     /// Older servers do not say.
     pub store: Option<StoreUsage>,
+}
+
+pub(super) async fn status(
+    args: &OutputArgs,
+    session: &Session,
+    console: &mut Console,
+) -> Result<u8, CliError> {
+    let status = Box::pin(pontoon_client::internal::status(&session.client)).await?;
+    let mut shown = Shown::of(&status);
+    shown.faults = servers::faults(session).await.unwrap_or_default();
+    for fault in &mut shown.faults {
+        fault.name = servers::name_of(&status.members, fault.member);
+    }
+    let usage = Box::pin(pontoon_client::internal::store_usage(&session.client)).await;
+    shown.store = usage.unwrap_or_default();
+    if status.leader_id != 0 {
+        shown.trial = Box::pin(trial::notice(session)).await;
+    }
+    match args.output {
+        Some(_) => shown.print_json(&status, console)?,
+        None => shown.print_status(&status, console)?,
+    }
+    Ok(if shown.commits() {
+        exit::OK
+    } else {
+        exit::ERROR
+    })
+}
+
+/// Only the table.
+pub(super) async fn list(
+    args: &OutputArgs,
+    session: &Session,
+    console: &mut Console,
+) -> Result<u8, CliError> {
+    let status = Box::pin(pontoon_client::internal::status(&session.client)).await?;
+    let shown = Shown::of(&status);
+    match args.output {
+        Some(_) => shown.print_json(&status, console)?,
+        None => shown.print_members(Names::Hidden, console)?,
+    }
+    Ok(exit::OK)
+}
+
+/// Scripts read the id in the first column of `cluster members`.
+#[derive(Clone, Copy)]
+enum Names {
+    First,
+    Hidden,
 }
 
 impl<'a> Shown<'a> {
@@ -74,8 +125,23 @@ impl<'a> Shown<'a> {
             .then(|| self.last.saturating_sub(member.matched_index))
     }
 
-    pub fn print_members(&self, console: &mut Console) -> Result<(), CliError> {
+    /// As `s1 (member 1)`, or `member 1` without a name.
+    fn title(&self, id: u64) -> String {
+        let name = self
+            .members
+            .iter()
+            .find(|it| it.id == id)
+            .map(|it| &it.name);
+        match name.filter(|it| !it.is_empty()) {
+            Some(name) => format!("{name} (member {id})"),
+            None => format!("member {id}"),
+        }
+    }
+
+    fn print_members(&self, names: Names, console: &mut Console) -> Result<(), CliError> {
+        let skipped = usize::from(matches!(names, Names::Hidden));
         let headings = [
+            "NAME",
             "ID",
             "ROLE",
             "STATE",
@@ -89,6 +155,7 @@ impl<'a> Shown<'a> {
                 .lag(member)
                 .map_or_else(|| "<unknown>".to_owned(), |lag| lag.to_string());
             vec![
+                or_none(&member.name).to_owned(),
                 member.id.to_string(),
                 self.role(member).to_owned(),
                 self.state(member).to_owned(),
@@ -97,8 +164,9 @@ impl<'a> Shown<'a> {
                 or_none(&member.address).to_owned(),
                 or_none(&member.version).to_owned(),
             ]
+            .split_off(skipped)
         });
-        Ok(console.print(&table::headed(&headings, rows))?)
+        Ok(console.print(&table::headed(&headings[skipped..], rows))?)
     }
 
     pub fn print_status(
@@ -114,7 +182,7 @@ impl<'a> Shown<'a> {
         let voters = voters.count();
         let leader = match status.leader_id {
             0 => "none: the servers have no quorum".to_owned(),
-            id => format!("member {id}, term {}", status.term),
+            id => format!("{}, term {}", self.title(id), status.term),
         };
         let spare = up.saturating_sub(voters / 2 + 1);
         let health = match status.leader_id {
@@ -133,7 +201,7 @@ impl<'a> Shown<'a> {
                     status.version, status.kubernetes_version
                 ),
             ),
-            ("Answered by", format!("member {}", status.answered_by)),
+            ("Answered by", self.title(status.answered_by)),
             ("Leader", leader),
             ("Health", health),
             (
@@ -158,7 +226,7 @@ impl<'a> Shown<'a> {
             console.line(&format!("{:<13} {fault}", "Problem:"))?;
         }
         console.line("")?;
-        self.print_members(console)
+        self.print_members(Names::First, console)
     }
 
     pub fn print_json(
@@ -169,6 +237,7 @@ impl<'a> Shown<'a> {
         let member = |member: &Member| -> Value {
             json!({
                 "id": member.id,
+                "name": member.name,
                 "role": self.role(member),
                 "state": self.state(member),
                 "voter": member.voter,
@@ -228,6 +297,7 @@ mod tests {
         let mut shown = Shown::of(&status);
         shown.faults.push(Fault {
             member: 2,
+            name: "two".into(),
             subject: "stalled".into(),
             message: String::new(),
         });
@@ -245,6 +315,7 @@ mod tests {
         assert!(shown.commits());
         shown.faults.push(Fault {
             member: 1,
+            name: "one".into(),
             subject: "commits".into(),
             message: String::new(),
         });

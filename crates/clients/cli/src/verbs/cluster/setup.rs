@@ -2,7 +2,11 @@
 //! systemd units, start them and wait. Both can be run again after a failure.
 
 #[cfg(feature = "machine")]
+mod naming;
+#[cfg(feature = "machine")]
 mod progress;
+#[cfg(feature = "machine")]
+mod state_directory;
 mod units;
 
 use super::acme::FirstAuthority;

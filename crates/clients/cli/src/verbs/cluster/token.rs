@@ -33,7 +33,7 @@ pub struct CreateArgs {
     /// How long the token is valid, such as 1h [default: a day].
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub ttl: Option<Duration>,
-    /// The only name that the agent's node may have.
+    /// The machine to replace. Whoever joins with the token takes its name.
     #[arg(long, value_name = "NAME")]
     pub node: Option<String>,
     /// Output format: json.
@@ -119,11 +119,6 @@ async fn list(
             "<any>"
         } else {
             &token.node_name
-        };
-        let node = if token.role() == Role::Agent {
-            node
-        } else {
-            "<none>"
         };
         let used = if token.used_by.is_empty() {
             "<unused>"

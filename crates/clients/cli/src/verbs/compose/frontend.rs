@@ -17,7 +17,7 @@ impl Frontend for Console {
     }
 
     fn progress(&self, title: String) -> Box<dyn Fn(String)> {
-        let progress = Progress::new(self.terminal(), title);
+        let progress = Progress::new(self, title);
         Box::new(move |text| progress.set(text))
     }
 

@@ -353,3 +353,15 @@ async fn a_restart_brings_an_edited_secret_along_but_no_other_file_and_no_variab
         .fine();
     assert_eq!(data, r#"{"PASSWORD":"b2xk"} {"content":"bmV3"}"#);
 }
+
+#[tokio::test]
+async fn a_refusal_by_pod_security_is_not_told_as_a_missing_image() {
+    let at = Harness::new().await;
+    at.run("create namespace shop").await.succeeded();
+    let label = "label namespace shop pod-security.kubernetes.io/enforce=baseline";
+    at.run(label).await.succeeded();
+    let file = "name: shop\nservices: {web: {image: web, privileged: true}}";
+    let said = at.run_with("compose -f - up -d", file).await.failed();
+    assert_contains(&said, "web is refused, so nothing was changed");
+    assert_contains(&said, "privileged");
+}

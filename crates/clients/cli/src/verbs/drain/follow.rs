@@ -39,10 +39,7 @@ pub(super) async fn follow(
     known.moves.clear();
     written::warn(console, &known.warnings);
     let mut told = BTreeSet::from_iter(known.warnings.clone());
-    let (progress, mut last_pulling) = (
-        Progress::new(console.terminal(), String::new()),
-        Instant::now(),
-    );
+    let (progress, mut last_pulling) = (Progress::new(console, String::new()), Instant::now());
     loop {
         request.previous = Some(known.clone());
         let next = match call(session, &request).await {

@@ -54,7 +54,7 @@ impl Copies {
         let mut copied = Vec::new();
         for image in self.uploads.get(self.kinds.get(node)?)? {
             for name in &image.names {
-                let progress = Progress::new(console.terminal(), format!("copying to node {node}"));
+                let progress = Progress::new(console, format!("copying to node {node}"));
                 let heard = |told: PullProgress| {
                     progress.set(format!("copying to node {node}: {}", told.text))
                 };

@@ -124,7 +124,7 @@ impl Plan {
         risks
     }
 
-    /// For programs. docs/guides/apply.md describes the fields.
+    /// For programs. docs/guides/manifests.md describes the fields.
     pub(super) fn document(&self, is_summary: bool) -> Value {
         let objects = self.steps.iter().map(|it| {
             json!({

@@ -49,7 +49,7 @@ pub(super) async fn replace(
     };
     let namespace = fields::namespace(old.set);
     let waiting = format!("waiting until pod {namespace}/{name} is ready on {node}");
-    let _progress = Progress::new(console.terminal(), waiting);
+    let _progress = Progress::new(console, waiting);
     finish(session, namespace, &name, timeout, |_| {}).await
 }
 

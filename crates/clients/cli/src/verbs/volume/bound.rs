@@ -199,7 +199,7 @@ impl BoundVolume {
     ) -> Result<T, CliError> {
         let (namespace, claim) = (self.namespace(), self.claim());
         let waiting = format!("PVC {namespace}/{claim} waits for {goal}");
-        let progress = Progress::new(console.terminal(), waiting.clone());
+        let progress = Progress::new(console, waiting.clone());
         let mut told = String::new();
         let decide = |volume: Option<&Value>| -> Result<Option<T>, CliError> {
             let volume = volume

@@ -75,7 +75,7 @@ pub(super) async fn evict(
         }
         tokio::time::sleep(EVICTION_PAUSE).await;
     }
-    let progress = Progress::new(console.terminal(), "waiting".to_owned());
+    let progress = Progress::new(console, "waiting".to_owned());
     for pod in pods {
         let (namespace, name) = (fields::namespace(&pod.value), fields::name(&pod.value));
         progress.set(format!("waiting until pod {namespace}/{name} is gone"));

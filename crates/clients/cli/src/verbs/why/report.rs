@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use std::fmt;
 
 pub(super) enum Report {
-    /// The faults of servers, and those of objects.
-    Survey(Vec<Fault>, Survey, Option<Box<TrialReport>>),
+    /// The faults of servers and of objects.
+    Survey(Survey, Option<Box<TrialReport>>),
     /// Each named object, with what network policies do to its pods.
     Objects(Vec<(Finding, Vec<Traffic>)>),
     Connections(Vec<ConnectionReport>),
@@ -29,12 +29,8 @@ pub(super) struct TrialReport {
 }
 
 impl Report {
-    pub(super) fn of_survey(
-        mut servers: Vec<Fault>,
-        mut survey: Survey,
-        trial: Option<Check>,
-    ) -> Self {
-        servers.retain(|it| survey.unless_acknowledged(it.finding()).is_some());
+    pub(super) fn of_survey(servers: &[Fault], mut survey: Survey, trial: Option<Check>) -> Self {
+        survey.add_server_faults(servers.iter().map(Fault::finding));
         let trial = trial.map(|state| {
             let held = survey
                 .causes
@@ -42,14 +38,14 @@ impl Report {
             let held = held.map(|(cause, _)| cause).collect();
             Box::new(TrialReport { state, held })
         });
-        Self::Survey(servers, survey, trial)
+        Self::Survey(survey, trial)
     }
 
     /// For `--exit-code`.
     pub(super) fn exit_code(&self) -> u8 {
         match self {
             _ if self.faults() > 0 => exit::ERROR,
-            Self::Survey(_, it, _) if it.is_blind() => exit::TROUBLE,
+            Self::Survey(it, _) if it.is_blind() => exit::TROUBLE,
             _ => exit::OK,
         }
     }
@@ -62,10 +58,9 @@ impl Report {
         };
         let faults = self.faults();
         match self {
-            Self::Survey(servers, survey, trial) => {
-                let servers = servers.iter().map(|it| (it.finding(), Vec::new()));
-                let causes = servers.chain(survey.causes.iter().cloned());
-                let findings = causes.map(|(it, effects)| with(&it, "effects", json!(effects)));
+            Self::Survey(survey, trial) => {
+                let causes = survey.causes.iter();
+                let findings = causes.map(|(it, effects)| with(it, "effects", json!(effects)));
                 let mut document = json!({
                     "faults": faults, "findings": Vec::from_iter(findings),
                     "objects": survey.objects, "unchecked": survey.unchecked,
@@ -86,7 +81,7 @@ impl Report {
 
     fn faults(&self) -> usize {
         match self {
-            Self::Survey(servers, survey, _) => servers.len() + survey.faults().count(),
+            Self::Survey(survey, _) => survey.faults().count(),
             Self::Objects(all) => all.iter().filter(|it| it.0.is_fault()).count(),
             Self::Connections(all) => all
                 .iter()
@@ -99,13 +94,12 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Survey(servers, survey, trial) => {
+            Self::Survey(survey, trial) => {
                 if let Some(trial) = trial {
                     writeln!(f, "{}\n", trial.state)?;
                     trial.held.iter().try_for_each(|it| writeln!(f, "{it}"))?;
                 }
-                servers.iter().try_for_each(|it| writeln!(f, "{it}\n"))?;
-                write!(f, "{}", survey.text(servers.len()))
+                write!(f, "{survey}")
             }
             Self::Objects(all) => (0..).zip(all).try_for_each(|(at, (finding, isolation))| {
                 write!(f, "{}{finding}", if at > 0 { "\n" } else { "" })?;

@@ -100,6 +100,7 @@ fn route(index: usize) -> (RouteKey, Vec<OutcomeCount>) {
             pod: Some(address(it).into()),
             status: 500 + it as u16,
             latency: Latency::Fast,
+            bad_gateway: None,
         },
         requests: 1,
         micros: 1_000,

@@ -13,7 +13,7 @@ use pontoon_types::internal::suggest;
 
 pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<Findings, CliError> {
     let mut findings = Findings::default();
-    let status = session.client.status().await?;
+    let status = Box::pin(pontoon_client::internal::status(&session.client)).await?;
     check_conditions(session, &mut findings).await;
     for member in &status.members {
         let (id, state) = (member.id, Shown::of(&status).state(member));

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 /// The growth of a unit's data directory.
-pub(super) struct Progress {
+pub(super) struct Growth {
     directory: PathBuf,
     /// It never sinks, so a copy that begins again and again is no progress.
     bytes: u64,
     grown: Instant,
 }
 
-impl Progress {
+impl Growth {
     pub(super) fn new(directory: PathBuf, now: Instant) -> Self {
         Self {
             directory,
@@ -51,7 +51,7 @@ mod tests {
         let (root, start) = (tempfile::tempdir().unwrap(), Instant::now());
         std::fs::create_dir(root.path().join("server")).unwrap();
         let copy = std::fs::File::create(root.path().join("server/snapshot")).unwrap();
-        let mut progress = Progress::new(root.path().to_owned(), start);
+        let mut progress = Growth::new(root.path().to_owned(), start);
         let step = SETUP_PROGRESS_BYTES;
         let looks = [
             ("it begins", step, false),

@@ -1,22 +1,25 @@
 //! What `cluster init` and `cluster join` do with the package's systemd units.
 
-use super::progress::Progress;
-use super::{InitArgs, JoinArgs, MachineArgs};
+use super::progress::Growth;
+use super::{InitArgs, JoinArgs, MachineArgs, naming, state_directory};
+use crate::progress::Progress;
 use crate::verbs::cluster::acme;
 use crate::verbs::cluster::check::{Machine, Networks};
+use crate::verbs::cluster::machines;
 use crate::{console::Console, error::CliError, exit};
 use crate::{globals::Globals, invocation::Invocation};
 use crate::{
     limits::{SERVER_START_TIMEOUT, SETUP_PAUSE},
     session,
 };
-use pontoon_client::Selection;
+use pontoon_client::internal::messages::Member;
 use pontoon_client::messages::{self, CreateTokenRequest};
-use pontoon_diagnosis::fields;
+use pontoon_diagnosis::internal::{NodeHealth, Object};
 use pontoon_identity::{JoinToken, Role};
 use pontoon_network::interfaces::Interfaces;
 use pontoon_operations::internal::Session;
 use pontoon_types::internal::suggest;
+use serde_json::Value;
 use std::path::Path;
 use std::time::Instant;
 
@@ -74,8 +77,11 @@ impl JoinArgs {
         unit.configure(&machine.root, [&url, &token.reveal()])?;
         machine.set_addresses(token.role, has_only_ipv6())?;
         if token.role == Role::Server {
+            machine.name_server()?;
             SERVER.start(&machine.root, console).await?;
-            machine.add_node(invocation, console).await?;
+            machine
+                .add_node(Some(&token.id), invocation, console)
+                .await?;
         } else {
             machine.start_node(console).await?;
         }
@@ -101,14 +107,15 @@ impl InitArgs {
             .check(Role::Server, None, invocation, console)
             .await?;
         machine.set_addresses(Role::Server, has_only_ipv6())?;
+        machine.name_server()?;
+        let directory = machine.root.join("var/lib/pontoon");
+        let permit = state_directory::prepare(&directory).map_err(CliError::file(&directory))?;
         SERVER.start(&machine.root, console).await?;
-        let url = machine.add_node(invocation, console).await?;
+        drop(permit);
+        let url = machine.add_node(None, invocation, console).await?;
         if let Some(settings) = authority {
             let session = machine.session(invocation)?;
             acme::store(acme::DEFAULT, &settings, &session, console).await?;
-        }
-        if !machine.no_node {
-            Box::pin(await_node(&machine.session(invocation)?, console)).await?;
         }
         let program = match crate::kubeconfig::finds(&kubeconfig, invocation.surroundings.variable)
         {
@@ -129,19 +136,20 @@ impl InitArgs {
 }
 
 /// The next command may load an image, or ask which node this machine is.
-async fn await_node(session: &Session, console: &mut Console) -> Result<(), CliError> {
-    let (began, nodes) = (Instant::now(), session.builtin("nodes"));
-    while began.elapsed() < SERVER_START_TIMEOUT {
-        let (found, _) = session.list(&nodes, "", &Selection::default()).await?;
-        let mut conditions = found
-            .iter()
-            .filter_map(|it| fields::condition(&it.value, "Ready"));
-        if conditions.any(|ready| fields::text(ready, "/status") == "True") {
-            return Ok(());
-        }
-        tokio::time::sleep(SETUP_PAUSE).await;
+async fn await_node(name: &str, session: &Session, console: &mut Console) -> Result<(), CliError> {
+    // A node that this machine replaces stays suspected for a moment.
+    let is_ready = |node: &Value| {
+        NodeHealth::of(&Object::from(node)).is_some_and(|it| it.has_reported() && !it.is_down())
+    };
+    let progress = Progress::new(console, format!("waiting for node {name}"));
+    let ready = naming::await_node(name, session, SERVER_START_TIMEOUT, |node| {
+        node.is_some_and(is_ready)
+    })
+    .await?;
+    drop(progress);
+    if !ready {
+        console.note("Warning: the node is not ready yet. `pontoon why` says what it lacks.");
     }
-    console.note("Warning: the node is not ready yet. `pontoon why` says what it lacks.");
     Ok(())
 }
 
@@ -228,9 +236,19 @@ impl MachineArgs {
         Ok(())
     }
 
+    /// A new server takes the name that the settings give the node.
+    fn name_server(&self) -> Result<(), CliError> {
+        let is_open = !self.root.join(SERVER.proof).exists()
+            && self.networks().setting("node-name").is_none();
+        match naming::in_settings(&AGENT.read(&self.root)?).filter(|_| is_open) {
+            Some(name) => SERVER.set(&self.root, "node-name:", &format!(" {name:?}"), ""),
+            None => Ok(()),
+        }
+    }
+
     async fn start_node(&self, console: &mut Console) -> Result<(), CliError> {
         let is_new = !self.root.join(AGENT.proof).exists();
-        let started = AGENT.enable(&self.root).await;
+        let started = AGENT.enable(&self.root, console).await;
         if is_new && let Some(overlap) = self.networks().refusal() {
             return Err(CliError::hinted(
                 format!("{} does not start: {overlap}", AGENT.name),
@@ -249,17 +267,19 @@ impl MachineArgs {
         }))
     }
 
-    /// Starts a node beside this machine's server. Gives the server's URL.
+    /// Starts a node beside this machine's server, under the same name. Gives the server's URL.
     async fn add_node(
         &self,
+        token_id: Option<&str>,
         invocation: &Invocation,
         console: &mut Console,
     ) -> Result<String, CliError> {
-        let client = self.session(invocation)?.client;
+        let session = self.session(invocation)?;
+        let client = &session.client;
         // A server that starts on old data has its kubeconfig before it listens.
         let began = Instant::now();
         let status = loop {
-            let status = client.status().await;
+            let status = Box::pin(pontoon_client::internal::status(client)).await;
             if status.is_ok()
                 || began.elapsed() > SERVER_START_TIMEOUT
                 || !SERVER.systemctl(&["is-active"])?
@@ -272,13 +292,21 @@ impl MachineArgs {
             .members
             .into_iter()
             .find(|member| member.id == status.answered_by);
-        let url = own.map(|member| member.api).unwrap_or_default();
+        let Member { api: url, name, .. } = own.unwrap_or_default();
         if self.no_node {
             return Ok(url);
         }
         if !self.root.join(AGENT.proof).exists() {
+            let set = naming::in_settings(&AGENT.read(&self.root)?);
+            if set.is_none() && naming::differs_from_host(&name) {
+                AGENT.set(&self.root, naming::SETTING, &name, "")?;
+            }
+            let name = set.unwrap_or(name);
+            let replaces =
+                Box::pin(naming::replaces_node(&name, token_id, &session, console)).await?;
             let wanted = CreateTokenRequest {
                 role: messages::Role::Agent.into(),
+                node_name: if replaces { name } else { String::new() },
                 ..CreateTokenRequest::default()
             };
             AGENT.configure(
@@ -287,6 +315,13 @@ impl MachineArgs {
             )?;
         }
         self.start_node(console).await?;
+        let node = naming::enrolled(&self.root.join("var/lib/pontoon-agent"))?;
+        Box::pin(await_node(&node, &session, console)).await?;
+        if let Err(error) = machines::mark_server(&session, &node, true).await {
+            console.note(&format!(
+                "Warning: node {node} did not get the role control-plane: {error}"
+            ));
+        }
         Ok(url)
     }
 }
@@ -345,16 +380,16 @@ impl Unit {
     }
 
     async fn start(&self, root: &Path, console: &mut Console) -> Result<(), CliError> {
-        self.enable(root).await?;
+        self.enable(root, console).await?;
         Ok(console.line(&format!("{} runs.", self.name))?)
     }
 
     /// Starts the unit, and waits until it has joined.
-    async fn enable(&self, root: &Path) -> Result<(), CliError> {
+    async fn enable(&self, root: &Path, console: &Console) -> Result<(), CliError> {
         let name = self.name;
         let failed = |what: &str| {
             CliError::hinted(
-                format!("{name} {what}"),
+                format!("{name} {what}{}", self.last_error().unwrap_or_default()),
                 format!(
                     "`{command}` says why",
                     command = suggest!("journalctl -u {} -n 20", name)
@@ -365,16 +400,35 @@ impl Unit {
             return Err(failed("cannot be started"));
         }
         let proof = root.join(self.proof);
-        let mut progress = Progress::new(proof.with_file_name(""), Instant::now());
+        let _progress = Progress::new(console, format!("waiting for {name}"));
+        let mut growth = Growth::new(proof.with_file_name(""), Instant::now());
         while !proof.exists() {
             tokio::time::sleep(SETUP_PAUSE).await;
-            if !self.systemctl(&["is-active"])? || progress.has_stalled(Instant::now()) {
+            if !self.systemctl(&["is-active"])? || growth.has_stalled(Instant::now()) {
                 // The next run starts it with the settings of that run.
                 self.systemctl(&["stop"])?;
                 return Err(failed("has not joined"));
             }
         }
         Ok(())
+    }
+
+    /// The latest error that the unit has printed, as the end of a message.
+    fn last_error(&self) -> Option<String> {
+        let mut journalctl = std::process::Command::new("journalctl");
+        journalctl.args([
+            "--since=-2min",
+            "--lines=20",
+            "--output=cat",
+            "--unit",
+            self.name,
+        ]);
+        let log = String::from_utf8(journalctl.output().ok()?.stdout).ok()?;
+        let error = log
+            .lines()
+            .rev()
+            .find_map(|it| it.strip_prefix("error: "))?;
+        Some(format!(": {error}"))
     }
 
     fn systemctl(&self, verb: &[&str]) -> Result<bool, CliError> {

@@ -1,7 +1,9 @@
-//! How full the cluster's store is.
+//! What a server's status says beyond the released message: names, and how full the store is.
 
 use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
-use pontoon_wire::internal::pontoon::v1::{StatusRequest, cluster_client::ClusterClient};
+use pontoon_wire::internal::pontoon::v1::{
+    StatusRequest, StatusResponse, cluster_client::ClusterClient,
+};
 use pontoon_wire::internal::{STORE_QUOTA_METADATA, STORE_USED_METADATA};
 use tonic::Response;
 use tonic::metadata::MetadataMap;
@@ -13,6 +15,23 @@ pub struct StoreUsage {
     pub used_bytes: u64,
     /// What they may cost. `None` without a limit.
     pub quota_bytes: Option<u64>,
+}
+
+/// As [`Client::status`], with the names of the servers.
+///
+/// # Errors
+/// See [`ClientError`].
+pub async fn status(client: &Client) -> Result<StatusResponse, ClientError> {
+    let send = |connection: Signed, request| async move {
+        ClusterClient::new(connection).status(request).await
+    };
+    client.call(Call::Read, StatusRequest {}, send).await
+}
+
+/// Whether a call has reached a server.
+#[must_use]
+pub fn has_connected(client: &Client) -> bool {
+    client.transport.line().server().is_some()
 }
 
 /// `None` from a server that is older, or still starts.
