@@ -1,5 +1,6 @@
 # nginx, an API in Python and PostgreSQL, on the nodes with the labels shop=web, shop=api and shop=db.
-# `make images` builds the images. docs/concepts/runtimes.md has the commands.
+# `make images` builds the images. Label three nodes shop=web, shop=api and shop=db, load each
+# target/images/TIER.tar with `pontoon image load`, apply this file, and run `curl --data tea http://NODE:30080/orders`.
 apiVersion: v1
 kind: Secret
 metadata: {name: shop}

@@ -46,6 +46,10 @@ $(TARGET)/deny/bin/cargo-deny: | needs-compiler
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/deny --channel conda-forge cargo-deny=0.19 2>/dev/null || \
 	  $(CARGO) install --locked --debug --root $(TARGET)/deny cargo-deny@^0.19
 
+$(TARGET)/mdbook/bin/mdbook: | needs-compiler
+	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/mdbook --channel conda-forge mdbook=0.5 2>/dev/null || \
+	  $(CARGO) install --locked --debug --root $(TARGET)/mdbook mdbook@^0.5
+
 # Without its updater, which brings a TLS stack, and without debug information, it compiles much faster.
 $(TARGET)/nextest-tool/bin/cargo-nextest: | needs-compiler
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/nextest-tool --channel conda-forge cargo-nextest 2>/dev/null || \

@@ -1,4 +1,4 @@
-//! What many runs came to, as the tables of docs/concepts/reliability.md.
+//! What many runs came to, as the tables of docs/contributing/testing.md.
 
 use anyhow::{Context as _, Result, bail};
 use serde_json::Value;

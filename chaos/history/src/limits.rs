@@ -20,7 +20,7 @@ pub const ANOMALIES_TOLD: usize = 20;
 pub const CYCLE_SEARCH_MILLIS: u64 = 20_000;
 
 /// How long after a fault of a machine requests may fail without `pontoon why` naming it: the
-/// promise of docs/concepts/reliability.md.
+/// promise of docs/concepts/guarantees.md.
 pub const OUTAGE_NANOS: u64 = 15_000_000_000;
 
 /// Requests on each path that show that it works again. Were one of three pods still out of reach,

@@ -1,4 +1,4 @@
-//! How fast a cluster is, and what it costs: the figures of docs/reference/benchmarks.md.
+//! How fast a cluster is, and what it costs: the figures of docs/contributing/benchmarks.md.
 //!
 //! `make bench BENCH="[FILTER...] [--quick] [--guest]"`. Each figure warms up, is
 //! repeated, and is printed with its spread; percentiles are over all samples. Nothing here judges

@@ -192,7 +192,7 @@ impl Report {
             .push(format!("| {name} | not measured | {error} | - | - |"));
     }
 
-    /// As docs/reference/benchmarks.md shows it.
+    /// As docs/contributing/benchmarks.md shows it.
     pub fn table(&self) -> String {
         let head = "| what | median | min / median / max | aim | peer, in this run |\n|---|---|---|---|---|\n";
         format!("{head}{}\n", self.rows.join("\n"))

@@ -1,5 +1,5 @@
 //! Backs busy databases up under faults. Each backup that is reported as good must restore, and pass
-//! the checks of PostgreSQL and SQLite. docs/concepts/reliability.md describes the campaign.
+//! the checks of PostgreSQL and SQLite. docs/contributing/testing.md describes the campaign.
 //!
 //! `make chaos-backups` sets `PONTOON_BACKUPS`, `PONTOON_SEED` and `PONTOON_FREEZE`. Without them the
 //! short form runs, whose result depends on no timing.

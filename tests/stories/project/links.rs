@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The pages in and below a folder, without those of builds.
-fn pages(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn pages(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap();
@@ -74,10 +74,11 @@ fn every_link_leads_to_a_file_and_a_heading() {
 
 #[test]
 fn every_page_is_in_the_index() {
-    let index = root().join("docs/README.md");
+    let index = root().join("docs/SUMMARY.md");
     let listed = links(&index);
     let mut missing = pages(&root().join("docs"));
-    // A link to a folder stands for its pages.
-    missing.retain(|page| *page != index && !listed.iter().any(|(file, _)| page.starts_with(file)));
-    assert!(missing.is_empty(), "docs/README.md lacks {missing:#?}");
+    // The site adds the decisions by itself.
+    missing.retain(|page| !page.starts_with(root().join("docs/adr")));
+    missing.retain(|page| *page != index && listed.iter().all(|(file, _)| file != page));
+    assert!(missing.is_empty(), "docs/SUMMARY.md lacks {missing:#?}");
 }

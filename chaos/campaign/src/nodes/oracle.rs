@@ -14,7 +14,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// The promise of docs/concepts/reliability.md.
+/// The promise of docs/concepts/guarantees.md.
 const DEADLINE: Duration = Duration::from_secs(30);
 
 /// Between two runs of `why` during an outage.

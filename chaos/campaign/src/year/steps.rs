@@ -16,7 +16,7 @@ use clap::ValueEnum;
 use mistakes::Sequel;
 use rand::{RngExt as _, SeedableRng as _, rngs::SmallRng, seq::SliceRandom as _};
 
-/// docs/concepts/reliability.md describes each.
+/// docs/contributing/testing.md describes each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Kind {
     Deploy,

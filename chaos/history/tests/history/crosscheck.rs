@@ -1,6 +1,6 @@
 //! Three judges of small random histories agree: the checkers here, `todc-utils`, which is not ours, and trying every order.
 //!
-//! `PONTOON_CHAOS_HISTORIES` sets how many histories each comparison takes; a run of 1,000,000 is what docs/concepts/reliability.md reports.
+//! `PONTOON_CHAOS_HISTORIES` sets how many histories each comparison takes; a run of 1,000,000 is what docs/contributing/testing.md reports.
 
 use pontoon_history::register::{self, Answer, Call, Version};
 use pontoon_history::search::{Budget, Found, Interval, Model, search};

@@ -1,4 +1,4 @@
-//! Faults that runc, crun and youki have had, and that `process` must not have (docs/reference/advisories.md).
+//! Faults that runc, crun and youki have had, and that `process` must not have (docs/contributing/advisories.md).
 //! They are not in the suite of all runtimes, because the runc of a machine may still have them.
 //!
 //! Each case aims at marker files of its own, and checks that they are untouched. Needs root.

@@ -63,7 +63,7 @@ async fn thirty_pods_see_the_same_under_process_and_containerd() {
     let gone: Vec<_> = known.iter().filter(is_gone).map(|row| row.reason).collect();
     assert_eq!(
         gone, [""; 0],
-        "remove these here and in docs/concepts/runtimes.md"
+        "remove these here and in docs/contributing/testing.md"
     );
 }
 

@@ -33,7 +33,7 @@ fn prometheus_finds_the_use_of_containers_under_cadvisors_names() {
         place,
     );
 
-    let manual = fs::read_to_string(root().join("docs/guides/observing.md")).unwrap();
+    let manual = fs::read_to_string(root().join("docs/guides/metrics.md")).unwrap();
     let settings = manual
         .split("```")
         .find(|block| block.contains("kubernetes_sd_configs"))

@@ -1,4 +1,4 @@
-//! Every difference that remains. Each is a row of docs/concepts/runtimes.md.
+//! Every difference that remains. Each is a row of docs/contributing/testing.md.
 
 use std::path::Path;
 use std::process::Command;
