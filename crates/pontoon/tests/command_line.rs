@@ -24,10 +24,11 @@ fn it_knows_its_version_and_its_commands() {
         concat!("pontoon ", env!("BUILD_VERSION"))
     );
     let help = text(&pontoon(&["--help"], &[]).stdout);
-    assert!(help.starts_with("A cluster in one binary"), "{help}");
-    for command in [
-        "dev", "server", "config", "get", "apply", "rollout", "why", "exec",
-    ] {
+    assert!(
+        help.starts_with("A Kubernetes-compatible cluster"),
+        "{help}"
+    );
+    for command in ["dev", "cluster", "get", "apply", "rollout", "why", "exec"] {
         assert!(
             help.lines()
                 .any(|line| line.trim_start().starts_with(command)),

@@ -1,7 +1,6 @@
 //! What can go wrong, as it is told: a message, and where it helps a detail and a hint.
 
 use crate::exit;
-use crate::{invocation::Invocation, kubeconfig};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use pontoon_archive::ReadError;
 use pontoon_client::{ClientError, transport::ConfigError};
@@ -191,21 +190,6 @@ impl CliError {
                 )
             }
             other => with_sources(other),
-        }
-    }
-}
-
-impl CliError {
-    /// Names `pontoon dev` only if its kubeconfig is in use. Elsewhere it would hide the real cluster.
-    pub(crate) fn for_kubeconfig(self, invocation: &Invocation) -> Self {
-        match self {
-            Self::Server(ClientError::Unreachable(why)) if kubeconfig::is_of_dev(invocation) => {
-                Self::hinted(
-                    why.trim_end(),
-                    "is the cluster running? start one with `pontoon dev`",
-                )
-            }
-            other => other,
         }
     }
 }

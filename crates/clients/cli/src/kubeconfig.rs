@@ -11,6 +11,7 @@ use crate::{
     invocation::Invocation,
 };
 use known_servers::KnownServers;
+use pontoon_client::ClientError;
 use pontoon_identity::{
     EpochFile, Kubeconfig,
     kubeconfig::{Profile, contexts::Contexts},
@@ -81,8 +82,21 @@ fn note_path(
     )
 }
 
+/// Names `pontoon dev` only if its kubeconfig is in use. Elsewhere it would hide the real cluster.
+pub(crate) fn with_hint_for_dev(error: CliError, invocation: &Invocation) -> CliError {
+    match error {
+        CliError::Server(ClientError::Unreachable(why)) if is_of_dev(invocation) => {
+            CliError::hinted(
+                why.trim_end(),
+                "is the cluster running? start one with `pontoon dev`",
+            )
+        }
+        other => other,
+    }
+}
+
 /// Whether the chosen kubeconfig lies in a data directory of `pontoon dev`.
-pub(crate) fn is_of_dev(invocation: &Invocation) -> bool {
+fn is_of_dev(invocation: &Invocation) -> bool {
     let paths = files(&invocation.globals, &invocation.surroundings);
     paths.is_ok_and(|paths| {
         paths

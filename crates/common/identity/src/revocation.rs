@@ -12,6 +12,10 @@ use jiff::Timestamp;
 use std::collections::{HashMap, HashSet};
 use std::{fmt, sync::Arc};
 
+/// The reason of a revocation that also tells the node to end its pods.
+#[doc(hidden)]
+pub const MACHINE_REMOVED: &str = "the machine was removed";
+
 /// What a revocation is of.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Target {

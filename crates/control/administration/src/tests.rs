@@ -329,7 +329,7 @@ async fn tokens_that_nobody_can_ask_for_any_more_are_forgotten() {
 }
 
 #[tokio::test]
-async fn a_token_lasts_a_week_at_most_and_only_agents_tokens_are_for_a_node() {
+async fn a_token_lasts_a_week_at_most_and_names_only_a_valid_machine() {
     let office = office().await;
     let wanted = |ttl, role, node_name: &str| Wanted {
         role,
@@ -338,7 +338,7 @@ async fn a_token_lasts_a_week_at_most_and_only_agents_tokens_are_for_a_node() {
     };
     for wrong in [
         wanted(8 * DAY, Role::Server, ""),
-        wanted(DAY, Role::Server, "a"),
+        wanted(DAY, Role::Server, "A B"),
         wanted(DAY, Role::Agent, "A B"),
     ] {
         let error = office.registrar.create_token(&wrong).await.unwrap_err();

@@ -99,7 +99,10 @@ async fn look_up(
         }
     }
     let pod = reduced(&pod);
-    let (nodes, order) = plan(&images.store.replica.view(), &query, &pod, registry)?;
+    let (nodes, order) = match plan(&images.store.replica.view(), &query, &pod, registry) {
+        Ok(planned) => planned,
+        Err(error) => return Err(refusal.unwrap_or(error)),
+    };
     let began = Instant::now();
     for node in &nodes {
         if order.registry() != RegistryUse::Never && began.elapsed() > IMAGE_LOOKUP_PATIENCE {

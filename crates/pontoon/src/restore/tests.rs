@@ -180,7 +180,7 @@ async fn what_an_interrupted_restore_left_is_no_server_and_is_restored_again() {
         .unwrap_err()
         .to_string();
     assert!(
-        error.contains("was interrupted: run `pontoon cluster restore` again"),
+        error.contains("was interrupted: run `pontoon restore cluster` again"),
         "{error}"
     );
     assert!(!directory.exists());

@@ -189,6 +189,7 @@ async fn an_image_that_an_earlier_release_loaded_into_docker_outlives_a_prune() 
     let images = case.runtime().loaded_images().unwrap().loaded().await;
     // Release 0.3.0 left the names in Docker and the grants, and had no library.
     fs::remove_dir_all(case.subject.directory().join("state/images/loaded")).unwrap();
+    case.subject.restart().await;
     let runtime = case.runtime();
     let store = runtime.loaded_images().unwrap();
     store.migrate().await.unwrap();

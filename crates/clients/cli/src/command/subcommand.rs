@@ -3,7 +3,7 @@
 //! Programs may build a released `NameArgs` whole, so it gains no field. To add a flag, flatten it
 //! into a `NameOptions` as `drain` does, and give the flag its default in `compat/verbs.rs`.
 
-use crate::{console::Console, error::CliError, exit};
+use crate::{console::Console, error::CliError, exit, kubeconfig};
 use crate::{
     invocation::Invocation,
     verbs::{
@@ -152,7 +152,7 @@ impl Subcommand {
         Box::pin(async move {
             let result = self.dispatch(open, invocation, console).await;
             result.unwrap_or_else(|error| {
-                let error = error.for_kubeconfig(invocation);
+                let error = kubeconfig::with_hint_for_dev(error, invocation);
                 if let Some(report) = error.report() {
                     console.note(&report);
                 }

@@ -21,6 +21,7 @@ async fn a_grant_that_cannot_be_meant_changes_nothing() {
     for (flags, refusal) in [
         ("--role scrape".to_owned(), "either -n"),
         ("--role scrape -A -n shop".to_owned(), "either -n"),
+        ("--role scrape -A --ttl 2m".to_owned(), "from 10m"),
         ("--role viwe -n shop".to_owned(), "no ClusterRole \"viwe\""),
         (
             "--role scrape -n shop".to_owned(),

@@ -132,8 +132,12 @@ mod tests {
 
     #[test]
     fn a_certificate_for_another_host_is_a_fault() {
+        assert!(!said("02-01", &[]).contains("certificate"));
         let text = said("02-01", &["shop.other.test"]);
-        assert!(text.contains("not valid for shop.other.test"), "{text}");
+        assert!(
+            text.contains("The certificate in Secret web is for no host"),
+            "{text}"
+        );
     }
 
     #[test]

@@ -38,7 +38,7 @@ pub(crate) struct GrantArgs {
     #[arg(short = 'A', long)]
     all_namespaces: bool,
     /// How long the kubeconfig is valid, from 10m to 365d.
-    #[arg(long, value_name = "DURATION", value_parser = life, default_value = "365d")]
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "365d")]
     ttl: Duration,
     /// The file for the kubeconfig [default: standard output].
     #[arg(short, long, value_name = "FILE")]
@@ -65,6 +65,11 @@ impl GrantArgs {
         if self.all_namespaces == session.namespace_is_given {
             return Err(CliError::usage(
                 "say where the roles hold: either -n NAMESPACE, or -A for the whole cluster",
+            ));
+        }
+        if !LIFE.contains(&self.ttl) {
+            return Err(CliError::usage(
+                "--ttl: a certificate lasts from 10m to 365d",
             ));
         }
         let namespace = Some(session.namespace.as_str()).filter(|_| !self.all_namespaces);
@@ -294,11 +299,4 @@ fn user_name(text: &str) -> Result<String, &'static str> {
         }
         _ => Ok(text.to_owned()),
     }
-}
-
-fn life(text: &str) -> Result<Duration, String> {
-    let life = duration(text).map_err(|error| error.to_string())?;
-    Some(life)
-        .filter(|it| LIFE.contains(it))
-        .ok_or_else(|| "a certificate lasts from 10m to 365d".to_owned())
 }
