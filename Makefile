@@ -99,8 +99,8 @@ verify: lint deny test released-api ## Checks lints, licences, `make test`, the 
 # `make help` does not show the rest.
 
 # Add new Python files here. Tests need no types.
-LINTED_PYTHON := docs/build_site.py examples/grpc tests/benches/layers tests/console/acting.py tests/console/levels.py tests/console/reading.py chaos/campaign/year tests/compat tests/compose/differential tests/compose/applications tests/differences tests/testdata/backups tests/testdata/broken_watch.py tests/failover tests/operators tests/suites
-TYPED_PYTHON := docs/build_site.py examples/grpc tests/benches/layers tests/compat/signatures.py tests/compat/released.py tests/compat/record.py tests/compat/rustdoc_json.py tests/compose/differential tests/compose/applications tests/differences tests/failover tests/operators tests/suites
+LINTED_PYTHON := docs/build_site.py examples/grpc tests/benches/layers tests/console/acting.py tests/console/levels.py tests/console/reading.py chaos/campaign/year tests/compat tests/compose/differential tests/compose/applications tests/differences tests/testdata/backups tests/testdata/broken_watch.py tests/failover tests/operators tests/suites tests/manual
+TYPED_PYTHON := docs/build_site.py examples/grpc tests/benches/layers tests/compat/signatures.py tests/compat/released.py tests/compat/record.py tests/compat/rustdoc_json.py tests/compose/differential tests/compose/applications tests/differences tests/failover tests/operators tests/suites tests/manual
 CLIPPY := clippy --workspace --all-targets -- -D warnings
 
 # Checks format, lints and types, and changes nothing.

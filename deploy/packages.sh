@@ -64,6 +64,10 @@ groups() {
       operators)
         groups node
         need curl ;;
+      manual)
+        groups node registry
+        need python3 curl openssl busybox-static:busybox ufw iptables tinyproxy-bin:tinyproxy
+        has docker || need docker.io:docker ;;
       test) # the suite `core`
         groups build cluster registry python engines databases
         need minisign

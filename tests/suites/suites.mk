@@ -81,6 +81,13 @@ test-operators: needs-operators $(if $(PONTOON_BIN),,build) core-clients microma
 	PYTHONPATH=tests/compose/differential:tests/compose/applications $(VENV)/bin/python -B tests/operators/stories.py \
 	  --program $(DEBUG_PROGRAM) --kubectl $(VENV)/bin/kubectl --out $(TARGET)/$@ $(ARGS)
 
+.PHONY: test-manual
+test-manual: export PYTHONPATH = tests/compose/differential
+test-manual: needs-manual $(if $(PONTOON_BIN),,build) core-clients $(RCLONE)
+	$(VENV)/bin/python -B -m unittest discover -s tests/manual
+	$(VENV)/bin/python -B tests/manual/guides.py \
+	  --program $(DEBUG_PROGRAM) --kubectl $(VENV)/bin/kubectl --rclone $(RCLONE) --out $(TARGET)/$@ $(ARGS)
+
 .PHONY: test-compose-apps
 test-compose-apps: needs-compose-apps $(if $(PONTOON_BIN),,build) venv $(DOCKER_COMPOSE)
 	PYTHONPATH=tests/compose/differential $(VENV)/bin/python -B tests/compose/applications/run.py $(if $(UPSTREAM),--upstream="$(UPSTREAM)") $(COMPARED)
