@@ -182,24 +182,6 @@ async fn a_loaded_image_outlives_a_prune_and_its_removal_leaves_nothing() {
     case.finish().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_image_that_an_earlier_release_loaded_into_docker_outlives_a_prune() {
-    let mut case = case().await;
-    images::load(&*case.runtime()).await;
-    let images = case.runtime().loaded_images().unwrap().loaded().await;
-    // Release 0.3.0 left the names in Docker and the grants, and had no library.
-    fs::remove_dir_all(case.subject.directory().join("state/images/loaded")).unwrap();
-    case.subject.restart().await;
-    let runtime = case.runtime();
-    let store = runtime.loaded_images().unwrap();
-    store.migrate().await.unwrap();
-    case.subject.engines().docker("image prune --all --force");
-    assert_eq!(store.loaded().await.unwrap(), images.unwrap());
-    case.run(&Program::Forever).await;
-    drop(runtime);
-    case.finish().await;
-}
-
 fn listed(case: &mut Case<DockerSubject>) -> String {
     let listed = case
         .subject

@@ -1,5 +1,5 @@
 //! The loaded images of a runtime with an engine: those of the node's library, and those that other
-//! users of the engine have left only there. Those of release 0.3.0 move into the library.
+//! users of the engine, or release 0.3.0, have left only there.
 
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -30,25 +30,6 @@ impl<E: Engine> Delegated<E> {
         let is_pulled = self.cache.has(name, &kept.id)
             || (has_registry && !self.grants.knows(&place, &kept.id));
         Ok((!is_pulled && self.permits(&place, &kept, &[])?).then_some(kept.id))
-    }
-
-    /// Copies an image that this node has loaded into the engine alone. Only a load leaves a grant for it.
-    async fn take_over(&self, image: &LoadedImage) -> Result<(), RuntimeError> {
-        // A load of the same name must not be overwritten.
-        let _alone = self.cache.loading.write().await;
-        let (name, id) = (read(&image.name)?, image.digest.parse::<Digest>());
-        if self.own.has(&image.name).await?
-            || !id.is_ok_and(|id| self.grants.knows(&name.place(), &id))
-        {
-            return Ok(());
-        }
-        let archive = self.export(image).await?;
-        self.own.receive(image, archive, NameConflict::Keep).await?;
-        // Under another digest, the cluster would take it for a new version.
-        if !self.own.loaded().await?.contains(image) {
-            self.forget_own(&image.name).await?;
-        }
-        Ok(())
     }
 }
 
@@ -113,15 +94,6 @@ impl<E: Engine> LoadedImages for Delegated<E> {
             return Err(absent(&image.name, NOT_LOADED));
         }
         self.engine.tag(&digest, &second.place(), tag).await
-    }
-
-    async fn migrate(&self) -> Result<(), RuntimeError> {
-        let mut result = Ok(());
-        for image in self.loaded().await? {
-            result = result.and(Box::pin(self.take_over(&image)).await);
-        }
-        self.collect().await;
-        result
     }
 
     fn attach(&self, peers: Weak<dyn ImagePeers>) {
