@@ -172,3 +172,6 @@ pub(crate) const SIGNING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long the cluster has to serve a new CRD. That takes one write, or an election too.
 pub(crate) const ESTABLISHED_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long `cluster remove` waits for other nodes to miss a silent one. Those of a dead server need 15 s.
+pub(crate) const WITNESS_PATIENCE: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 20 });

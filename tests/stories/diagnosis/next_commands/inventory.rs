@@ -13,7 +13,6 @@ const READING: &[&str] = &[
     "-n {} edit",
     "backup list",
     "cluster check",
-    "cluster members",
     "cluster status",
     "cluster upgrade --status",
     "cluster {} --status",
@@ -63,6 +62,8 @@ const TESTED: &[(&str, &str)] = &[
 const NOT_RUNNABLE: &[&str] = &[
     // In evidence or in an error.
     "annotate pv {} {}={} --overwrite",
+    "cluster remove {}",
+    "cluster remove {}",
     "cluster remove {}",
     "cluster remove {}",
     "cluster token create --role agent --node {}",

@@ -48,3 +48,37 @@ async fn a_grant_that_cannot_be_meant_changes_nothing() {
         "nothing is granted",
     );
 }
+
+#[tokio::test]
+async fn a_revocation_takes_only_what_was_granted_and_names_the_rest() {
+    let at = Harness::new().await;
+    for (name, manager) in [("access:ann:view", "pontoon-access"), ("by-hand", "")] {
+        at.cluster.put(json!({
+            "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
+            "metadata": {"name": name, "namespace": "default", "labels": {"app.kubernetes.io/managed-by": manager}},
+            "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "view"},
+            "subjects": [{"kind": "User", "name": "ann"}],
+        }));
+    }
+    for (flags, lines) in [("", 2), (" -n default", 2), (" -n other", 1)] {
+        let listed = at.run(&format!("access list{flags}")).await.fine();
+        assert_eq!(listed.lines().count().max(1), lines, "{listed}");
+    }
+    assert_contains(
+        &at.run("access revoke ann -n default").await.failed(),
+        "takes no -n",
+    );
+    assert_contains(
+        &at.run("access revoke ann").await.succeeded().errors,
+        "by-hand",
+    );
+    let left = at.run("get rolebindings -o name").await.fine();
+    assert!(
+        left.contains("by-hand") && !left.contains("access:"),
+        "{left}"
+    );
+    assert_contains(
+        &at.run("cluster certificates list").await.fine(),
+        "user/ann",
+    );
+}

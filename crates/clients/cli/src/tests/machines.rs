@@ -74,3 +74,37 @@ async fn a_living_machine_with_the_only_copy_of_data_stays_as_it_is() {
             .contains("SchedulingDisabled")
     );
 }
+
+#[tokio::test]
+async fn a_machine_whose_agent_alone_is_silent_keeps_its_pods() {
+    let at = with_dead_node().await;
+    at.cluster.put(ready_node("witness"));
+    at.cluster.put(pod("db-0", "db", "StatefulSet"));
+    assert_contains(
+        &at.run("cluster remove a --yes").await.failed(),
+        "its pods may run",
+    );
+    at.run("get pod db-0").await.fine();
+    let suspected = json!({"status": {"conditions": [{"type": "Suspected", "status": "True"}]}});
+    at.cluster.put(ready_node("a").with(suspected));
+    at.run("cluster remove a --yes").await.succeeded();
+}
+
+#[tokio::test]
+async fn a_token_that_would_replace_a_living_node_comes_with_a_warning() {
+    let at = with_dead_node().await;
+    at.cluster.put(ready_node("b"));
+    for (name, warns) in [("a", false), ("b", true), ("new", false)] {
+        let line = format!("cluster token create --role agent --node {name}");
+        let said = at.run(&line).await.succeeded().errors;
+        assert_eq!(said.contains("still answers"), warns, "{said}");
+    }
+}
+
+#[tokio::test]
+async fn the_last_node_keeps_its_pods() {
+    let at = Harness::new().await;
+    at.cluster.put(ready_node("a"));
+    at.cluster.put(pod("web-1-x", "web-1", "ReplicaSet"));
+    assert_contains(&at.run("cluster remove a").await.failed(), "no other node");
+}

@@ -15,6 +15,7 @@ use pontoon_client::{DeleteOptions, Selection, target};
 use pontoon_operations::internal::Session;
 use pontoon_types::internal::suggest;
 use serde_json::json;
+use std::fmt;
 
 /// The label of the bindings that `grant` makes, and its value.
 const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "pontoon-access");
@@ -40,6 +41,9 @@ struct Grant {
     /// `None` for the whole cluster.
     namespace: Option<String>,
     binding: String,
+    /// Whether `grant` made the binding.
+    #[serde(skip)]
+    is_own: bool,
 }
 
 impl Access {
@@ -59,45 +63,62 @@ impl Access {
 }
 
 impl Grant {
-    /// `None` for a binding that somebody has given other subjects.
-    fn of(metadata: ObjectMeta, role: RoleRef, subjects: Option<Vec<Subject>>) -> Option<Self> {
-        let [user] = <[Subject; 1]>::try_from(subjects?).ok()?;
-        (user.kind == "User").then_some(Self {
-            user: user.name,
-            role: role.name,
-            namespace: metadata.namespace.filter(|it| !it.is_empty()),
-            binding: metadata.name?,
-        })
+    /// One for each user of a binding.
+    fn of(metadata: &ObjectMeta, role: &RoleRef, subjects: Option<&Vec<Subject>>) -> Vec<Self> {
+        let subjects = subjects.map_or(&[][..], Vec::as_slice);
+        let label = metadata.labels.as_ref().and_then(|it| it.get(MANAGED_BY.0));
+        let users = subjects.iter().filter(|it| it.kind == "User");
+        Vec::from_iter(users.map(|user| Self {
+            user: user.name.clone(),
+            role: role.name.clone(),
+            namespace: metadata.namespace.clone().filter(|it| !it.is_empty()),
+            binding: metadata.name.clone().unwrap_or_default(),
+            // A binding that somebody has given further subjects is theirs.
+            is_own: subjects.len() == 1 && label.is_some_and(|it| it == MANAGED_BY.1),
+        }))
     }
 
+    /// All roles of users, also those that were bound in other ways.
     async fn all(session: &Session) -> Result<Vec<Self>, CliError> {
-        let selection = Selection {
-            labels: format!("{}={}", MANAGED_BY.0, MANAGED_BY.1),
-            ..Selection::default()
-        };
-        let local = Box::pin(session.client.list_everywhere::<RoleBinding>(&selection)).await?;
+        let everything = Selection::default();
+        let local = Box::pin(session.client.list_everywhere::<RoleBinding>(&everything)).await?;
         let global = Box::pin(
             session
                 .client
-                .list_everywhere::<ClusterRoleBinding>(&selection),
+                .list_everywhere::<ClusterRoleBinding>(&everything),
         )
         .await?;
         let local = local
             .items
-            .into_iter()
-            .map(|it| Self::of(it.metadata, it.role_ref, it.subjects));
+            .iter()
+            .flat_map(|it| Self::of(&it.metadata, &it.role_ref, it.subjects.as_ref()));
         let global = global
             .items
-            .into_iter()
-            .map(|it| Self::of(it.metadata, it.role_ref, it.subjects));
-        let mut all = Vec::from_iter(local.chain(global).flatten());
+            .iter()
+            .flat_map(|it| Self::of(&it.metadata, &it.role_ref, it.subjects.as_ref()));
+        let mut all = Vec::from_iter(local.chain(global));
         all.sort();
         Ok(all)
     }
 }
 
+impl fmt::Display for Grant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.namespace {
+            Some(namespace) => write!(f, "{} in namespace {namespace}", self.role),
+            None => write!(f, "{} in the whole cluster", self.role),
+        }
+    }
+}
+
 async fn list(args: &OutputArgs, session: &Session, console: &mut Console) -> Result<(), CliError> {
-    let all = Grant::all(session).await?;
+    let mut all = Grant::all(session).await?;
+    let holds_here = |it: &Grant| {
+        it.namespace
+            .as_ref()
+            .is_none_or(|it| *it == session.namespace)
+    };
+    all.retain(|it| it.is_own && (!session.namespace_is_given || holds_here(it)));
     if args.output.is_some() {
         return Ok(console.print(&json::pretty(&json!({"grants": all})))?);
     }
@@ -112,8 +133,17 @@ async fn list(args: &OutputArgs, session: &Session, console: &mut Console) -> Re
 }
 
 async fn revoke(user: &str, session: &Session, console: &mut Console) -> Result<(), CliError> {
-    let mut grants = Grant::all(session).await?;
-    grants.retain(|it| it.user == user);
+    if session.namespace_is_given {
+        return Err(CliError::hinted(
+            "a revocation holds in the whole cluster, and takes no -n",
+            "to take one role back, run `pontoon delete rolebinding access:USER:ROLE -n NAMESPACE`",
+        ));
+    }
+    let all = Grant::all(session)
+        .await?
+        .into_iter()
+        .filter(|it| it.user == user);
+    let (grants, others): (Vec<_>, Vec<_>) = all.partition(|it| it.is_own);
     // Success for a mistyped name would leave the real user in.
     if grants.is_empty() {
         let command = suggest!(session.program() => "cluster revoke user/{}", user);
@@ -137,6 +167,12 @@ async fn revoke(user: &str, session: &Session, console: &mut Console) -> Result<
             None => target::named::<ClusterRoleBinding>("", &grant.binding),
         };
         Box::pin(session.client.delete(binding, DeleteOptions::default())).await?;
+    }
+    for other in others {
+        console.note(&format!(
+            "Warning: the binding {} was made in another way, and stays. Whoever gets the name {user} has {other}.",
+            other.binding
+        ));
     }
     Ok(console.line(&format!("user/{user} revoked"))?)
 }

@@ -1,6 +1,6 @@
 //! `access grant`.
 
-use super::{MANAGED_BY, certificate};
+use super::{Grant, MANAGED_BY, certificate};
 use crate::{
     console::Console, error::CliError, globals::duration, invocation::Invocation, kubeconfig,
 };
@@ -96,14 +96,16 @@ impl GrantArgs {
         };
         self.write(&text.to_string(), &authority, &credentials, console)?;
         apply(false).await?;
-        let place = namespace.map_or_else(
-            || "the whole cluster".to_owned(),
-            |it| format!("namespace {it}"),
+        let all = Box::pin(Grant::all(session)).await?;
+        let roles = Vec::from_iter(
+            all.iter()
+                .filter(|it| it.user == self.name)
+                .map(ToString::to_string),
         );
         console.note(&format!(
-            "{} has {} in {place}. The certificate is valid until {}.",
+            "{} has {}. The certificate is valid until {}.",
             self.name,
-            self.roles.join(" and "),
+            roles.join(", and "),
             credentials
                 .validity()
                 .not_after

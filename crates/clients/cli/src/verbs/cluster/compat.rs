@@ -98,6 +98,7 @@ impl From<Cluster> for ClusterCommand {
             Cluster::Remove(args) => Self::Remove(remove::RemoveOptions {
                 machine: args.id.to_string(),
                 move_volumes: false,
+                delete_emptydir_data: false,
                 force: args.force,
                 yes: false,
             }),

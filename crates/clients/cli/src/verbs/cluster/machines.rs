@@ -4,8 +4,9 @@ use crate::{console::Console, error::CliError};
 use k8s_openapi::api::core::v1::Node;
 use pontoon_client::internal::{messages::Member, status};
 use pontoon_client::{ClientError, api::Patch};
+use pontoon_diagnosis::internal::{NodeHealth, Object};
 use pontoon_operations::internal::Session;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::net::{IpAddr, SocketAddr};
 
 /// The label of a node whose machine is a server too. kubeadm and k3s set it as well.
@@ -46,6 +47,11 @@ fn shares_address(member: &Member, node: &Node) -> bool {
     // Machines behind one NAT share their external address.
     !server.ip().is_loopback()
         && own.any(|it| it.type_ == "InternalIP" && it.address.parse::<IpAddr>() == Ok(server.ip()))
+}
+
+/// Whether the servers do not hear from a node, or never have.
+pub(super) fn is_silent(node: &Value) -> bool {
+    NodeHealth::of(&Object::from(node)).is_some_and(|it| it.is_silent() || !it.has_reported())
 }
 
 /// Shows in `get nodes` whether the machine is a server.

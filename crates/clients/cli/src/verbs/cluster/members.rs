@@ -190,6 +190,9 @@ impl<'a> Shown<'a> {
             _ if !self.commits() => {
                 format!("unhealthy: no write is committed, with {up} of {voters} voters up")
             }
+            _ if up <= voters / 2 => {
+                format!("unhealthy: {up} of {voters} voters up, which is no quorum")
+            }
             _ => format!("{up} of {voters} voters up; {spare} more may fail"),
         };
         for (name, text) in [

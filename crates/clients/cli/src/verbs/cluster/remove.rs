@@ -2,23 +2,27 @@
 //!
 //! Each step can be repeated, so the command can be run again after a failure.
 
-use super::{machines, members::Shown};
+mod stakes;
+
+use super::machines::{self, is_silent};
+use super::members::Shown;
 use crate::verbs::cordon::CordonArgs;
 use crate::verbs::drain::{DrainArgs, DrainOptions};
 use crate::verbs::written::{self, DryRun, DryRunArgs};
 use crate::{console::Console, error::CliError, exit};
-use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_client::internal::messages::{Member, RevokeCertificatesRequest, StatusResponse};
-use pontoon_client::{DeleteOptions, Selection, target};
-use pontoon_diagnosis::internal::{NodeHealth, Object};
+use pontoon_client::{DeleteOptions, target};
 use pontoon_identity::internal::MACHINE_REMOVED;
-use pontoon_operations::internal::{Session, Subject, controller_reference, watching};
+use pontoon_operations::internal::{Session, Subject, watching};
 use pontoon_types::internal::suggest;
 use serde_json::Value;
-use std::collections::BTreeSet;
+use stakes::{answering_nodes, data_on, held_pods, is_confirmed_down, is_daemon, path, pods_on};
 use std::time::Duration;
+
+/// No move takes a volume along that no PVC uses.
+const FORMER: &str = "`pontoon delete pv NAME` gives a former volume up";
 
 /// Remove a machine for good, alive or dead: its server, its node and its certificates.
 ///
@@ -31,7 +35,10 @@ pub(crate) struct RemoveOptions {
     /// Take its local volumes to other nodes first.
     #[arg(long)]
     pub(super) move_volumes: bool,
-    /// Go on when too few other servers answer, and when pods or data cannot leave.
+    /// Also evict pods with emptyDir volumes, whose data is lost.
+    #[arg(long)]
+    pub(super) delete_emptydir_data: bool,
+    /// Go on when too few other servers answer, when pods or data cannot leave, and when the machine may still run. PDBs still hold.
     #[arg(long)]
     pub(super) force: bool,
     /// Do not ask whether a dead machine is off.
@@ -137,9 +144,14 @@ impl RemoveOptions {
                 self.refuse_data(
                     name,
                     session,
-                    "nothing was changed; --move-volumes takes volumes along",
+                    &format!("nothing was changed; --move-volumes takes volumes along. {FORMER}"),
                 )
                 .await?;
+            }
+            let pods = pods_on(name, session).await?;
+            if !pods.iter().all(is_daemon) && answering_nodes(session).await? == 1 {
+                let reason = "no other node could run its pods".to_owned();
+                self.refuse(name, &[reason], "nothing was changed; add a machine first")?;
             }
             // Servers need some seconds to notice that a machine has died.
             let watched = Subject::new(&session.builtin("nodes"), "", name);
@@ -153,17 +165,37 @@ impl RemoveOptions {
                 }
                 died = Box::pin(dies) => drop(died?),
             }
+            let undo = suggest!(session.program() => "uncordon {}", name);
+            console.note(&format!("{name} has stopped answering, so its drain has ended. `{undo}` lets it take pods again."));
         }
+        self.confirm_off(name, session, console).await
+    }
+
+    /// The pods of a silent machine start elsewhere at once, whether or not they have ended.
+    async fn confirm_off(
+        &self,
+        name: &str,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<(), CliError> {
         let mut risks = data_on(name, session).await?;
         let held = held_pods(name, session).await?;
         risks.extend(
             held.iter()
                 .map(|pod| format!("pod {pod} runs twice if {name} is only cut off")),
         );
+        written::warn(console, &risks);
+        if !held.is_empty() && !self.force && !is_confirmed_down(name, session).await? {
+            return Err(CliError::hinted(
+                format!(
+                    "{name} is not removed: its agent is silent, but no other node has seen the machine go down, so its pods may run"
+                ),
+                "start its agent again, or switch the machine off. If it is certainly off, add --force",
+            ));
+        }
         if risks.is_empty() || self.yes {
             return Ok(());
         }
-        written::warn(console, &risks);
         match console
             .confirm(&format!("Is {name} switched off for good?"))
             .await?
@@ -188,7 +220,7 @@ impl RemoveOptions {
             args: DrainArgs {
                 nodes,
                 force: self.force,
-                delete_emptydir_data: true,
+                delete_emptydir_data: self.delete_emptydir_data,
                 ignore_daemonsets: true,
                 pod_selector: None,
                 grace_period: -1,
@@ -211,13 +243,13 @@ impl RemoveOptions {
         let pods = pods_on(name, session).await?;
         let pods = pods
             .iter()
-            .filter(|it| it.metadata.deletion_timestamp.is_none());
+            .filter(|it| it.metadata.deletion_timestamp.is_none() && !is_daemon(it));
         left.extend(pods.map(|it| format!("pod {} is still there", path(it))));
         let undo = suggest!(session.program() => "uncordon {}", name);
         self.refuse(
             name,
             &left,
-            &format!("it is drained, and `{undo}` undoes that"),
+            &format!("it is drained, and `{undo}` undoes that. {FORMER}"),
         )
     }
 
@@ -227,7 +259,7 @@ impl RemoveOptions {
         }
         Err(CliError::hinted(
             format!("{name} is not removed:\n  {}", reasons.join("\n  ")),
-            format!("{hint}. --force leaves all that behind"),
+            format!("{hint}. --force goes on all the same"),
         ))
     }
 }
@@ -241,6 +273,8 @@ async fn remove_node(name: &str, session: &Session, console: &mut Console) -> Re
     };
     session.client.revoke_certificates(request).await?;
     let has_data = !data_on(name, session).await?.is_empty();
+    let node = target::named::<Node>("", name);
+    Box::pin(session.client.delete(node, DeleteOptions::default())).await?;
     // The collector would leave them for a while, and without their Node they would count as ready.
     for pod in pods_on(name, session).await? {
         let ObjectMeta {
@@ -262,82 +296,10 @@ async fn remove_node(name: &str, session: &Session, console: &mut Console) -> Re
             _ => {}
         }
     }
-    let node = target::named::<Node>("", name);
-    Box::pin(session.client.delete(node, DeleteOptions::default())).await?;
     console.line(&format!("node/{name} removed"))?;
     if has_data {
         let command = suggest!(session.program() => "restore node/{}", name);
         console.note(&format!("Some data was only on {name}. Keep its disk until `{command}` has got that from a backup."));
     }
     Ok(())
-}
-
-fn is_silent(node: &Value) -> bool {
-    NodeHealth::of(&Object::from(node)).is_some_and(|it| it.is_silent() || !it.has_reported())
-}
-
-/// What only this node has. The server warns of it when a Node is deleted.
-async fn data_on(name: &str, session: &Session) -> Result<Vec<String>, CliError> {
-    let options = DeleteOptions {
-        dry_run: true,
-        ..DeleteOptions::default()
-    };
-    let node = target::named::<Node>("", name);
-    Ok(Box::pin(session.client.delete_with_warnings(node, options))
-        .await?
-        .warnings)
-}
-
-/// Without those of DaemonSets, and those that have ended.
-async fn pods_on(name: &str, session: &Session) -> Result<Vec<Pod>, CliError> {
-    let selection = Selection {
-        fields: format!("spec.nodeName={name},status.phase!=Succeeded,status.phase!=Failed"),
-        ..Selection::default()
-    };
-    let mut pods = Box::pin(session.client.list_everywhere::<Pod>(&selection))
-        .await?
-        .items;
-    pods.retain(|it| {
-        controller_reference(&it.metadata).is_none_or(|owner| owner.kind != "DaemonSet")
-    });
-    Ok(pods)
-}
-
-/// The pods that must not run twice: all with a successor, but those of Deployments that roll without a PVC.
-async fn held_pods(name: &str, session: &Session) -> Result<Vec<String>, CliError> {
-    let deployments = Box::pin(
-        session
-            .client
-            .list_everywhere::<Deployment>(&Selection::default()),
-    )
-    .await?;
-    let recreating = BTreeSet::from_iter(deployments.items.into_iter().filter_map(|it| {
-        let is_recreate = it.spec?.strategy?.type_? == "Recreate";
-        is_recreate.then_some((it.metadata.namespace?, it.metadata.name?))
-    }));
-    let is_held = |pod: &&Pod| {
-        let Some(owner) = controller_reference(&pod.metadata) else {
-            return false;
-        };
-        let deployment = owner.name.rsplit_once('-').unwrap_or_default().0.to_owned();
-        let mut volumes = pod.spec.iter().flat_map(|it| &it.volumes).flatten();
-        owner.kind != "ReplicaSet"
-            || volumes.any(|it| it.persistent_volume_claim.is_some())
-            || recreating.contains(&(
-                pod.metadata.namespace.clone().unwrap_or_default(),
-                deployment,
-            ))
-    };
-    Ok(pods_on(name, session)
-        .await?
-        .iter()
-        .filter(is_held)
-        .map(path)
-        .collect())
-}
-
-fn path(pod: &Pod) -> String {
-    let [namespace, name] =
-        [&pod.metadata.namespace, &pod.metadata.name].map(|it| it.as_deref().unwrap_or_default());
-    format!("{namespace}/{name}")
 }

@@ -82,6 +82,16 @@ async fn create(
     if args.ttl.is_some() && ttl.as_secs() == 0 {
         return Err(CliError::usage("--ttl must be at least one second"));
     }
+    // The caller may lack the right to read nodes.
+    if let Some(name) = &args.node
+        && let Ok(Some(node)) = session.find_in(&session.builtin("nodes"), "", name).await
+        && !super::machines::is_silent(&node.value)
+    {
+        console.note(&format!(
+            "Warning: node {name} still answers. Switch it off before another machine joins with this token: \
+             otherwise its pods run on both for a moment, and its volumes are left behind."
+        ));
+    }
     let wanted = CreateTokenRequest {
         role: role.into(),
         ttl_seconds: ttl.as_secs(),

@@ -1,7 +1,7 @@
 //! Which name the node of this machine takes, and whether it replaces an earlier one.
 
+use crate::verbs::cluster::machines::is_silent;
 use crate::{console::Console, error::CliError, limits::NAMESAKE_PATIENCE, progress::Progress};
-use pontoon_diagnosis::internal::{NodeHealth, Object};
 use pontoon_identity::enrolment::Enrolment;
 use pontoon_operations::internal::{Session, Subject, watching};
 use serde_json::Value;
@@ -63,11 +63,8 @@ pub(super) async fn replaces_node(
         console,
         format!("checking that the earlier node {name} is off"),
     );
-    let is_off = |node: &Value| {
-        NodeHealth::of(&Object::from(node)).is_some_and(|it| it.is_silent() || !it.has_reported())
-    };
     match await_node(name, session, NAMESAKE_PATIENCE, |node| {
-        node.is_none_or(is_off)
+        node.is_none_or(is_silent)
     })
     .await?
     {

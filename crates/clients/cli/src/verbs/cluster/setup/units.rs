@@ -109,9 +109,14 @@ impl InitArgs {
         machine.set_addresses(Role::Server, has_only_ipv6())?;
         machine.name_server()?;
         let directory = machine.root.join("var/lib/pontoon");
+        let is_new = !directory.join("server/cluster-id").exists() && !kubeconfig.exists();
         let permit = state_directory::prepare(&directory).map_err(CliError::file(&directory))?;
         SERVER.start(&machine.root, console).await?;
         drop(permit);
+        console.line(match is_new {
+            true => "It has founded a new, empty cluster.",
+            false => "It has the data that was on this machine.",
+        })?;
         let url = machine.add_node(None, invocation, console).await?;
         if let Some(settings) = authority {
             let session = machine.session(invocation)?;
