@@ -10,7 +10,7 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 ROOT = Path(__file__).resolve().parents[1]
-LINK = re.compile(r"\]\(([^)#:]+)")
+LINK = re.compile(r"\]\(([^)#:]+)(?=[)#])")
 
 # mdBook makes no page of its contents, so the site has a copy under this name.
 CONTENTS = "contents.md"

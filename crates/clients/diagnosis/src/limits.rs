@@ -149,3 +149,6 @@ pub(crate) const DEGRADED_SECONDS: i64 = 15 * 60;
 
 /// How long servers wait for a node's heartbeat by default, before its pods' tolerations begin.
 pub(crate) const NODE_GRACE_SECONDS: i64 = 50;
+
+/// A program that ends with 0 sooner than this has done no work: it may have put itself in the background.
+pub(crate) const WORKER_RUN_SECONDS: i64 = 60;

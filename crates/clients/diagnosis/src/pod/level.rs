@@ -6,7 +6,7 @@ use crate::{
     finding::Level,
     limits::{
         EVENT_DELAY_SECONDS, FAILOVER_SECONDS, LINGER_SECONDS, OLD_FAILURE_SECONDS,
-        SLOW_START_SECONDS, START_SECONDS,
+        SLOW_START_SECONDS, START_SECONDS, WORKER_RUN_SECONDS,
     },
     lookup::Lookup,
     node::rules::is_down_under,
@@ -63,6 +63,7 @@ pub(super) fn weigh(look: &Lookup<'_>, verdict: Verdict, pod: &Pod) -> Verdict {
             }
             false
         }
+        State::CrashLoop { container } => is_between_runs(look, pod, container),
         State::ContainerLingers { .. } => {
             let cron = look.owners(pod).into_iter().find_map(CronJob::of);
             let piles_up = cron.is_some_and(|it| it.status.active.items().len() > 1);
@@ -87,6 +88,22 @@ pub(super) fn weigh(look: &Lookup<'_>, verdict: Verdict, pod: &Pod) -> Verdict {
     } else {
         verdict
     }
+}
+
+/// Whether a worker has ended a run as it was meant to. Callers of a Service would miss it meanwhile.
+fn is_between_runs(look: &Lookup<'_>, pod: &Pod, name: &str) -> bool {
+    let exit = pod
+        .statuses()
+        .find(|it| it.name == name)
+        .and_then(|it| it.last_exit());
+    exit.is_some_and(|exit| {
+        let run = time(&exit.started_at).zip(time(&exit.finished_at));
+        super::crash::is_voluntary(pod, name, exit)
+            && run.is_some_and(|(began, ended)| {
+                ended.duration_since(began).as_secs() >= WORKER_RUN_SECONDS
+            })
+            && !crate::service::demand::is_exposed(look, pod)
+    })
 }
 
 fn last_exit(pod: &Pod) -> Option<Timestamp> {
