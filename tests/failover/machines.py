@@ -316,6 +316,8 @@ def up(count: int = SERVERS, released: Path | None = None, shared: Path | None =
             machine.wait_for_shell()
             # The updater, which reboots a machine, takes no link for the program.
             machine.shell("cp --remove-destination /mnt/pontoon /usr/local/bin")
+        # As `cluster init` does, which would reload systemd.
+        nodes[0].shell("mkdir -p /var/lib/pontoon; touch /var/lib/pontoon/init")
         nodes[0].shell(f"echo 'advertise: {nodes[0].address}' >>/etc/pontoon/server.yaml; {enable('server')}")
         keep_kubeconfig(nodes[0], wait_for("a kubeconfig", partial(nodes[0].shell, "cat /var/lib/pontoon/admin.kubeconfig")))
     join_nodes(nodes)
