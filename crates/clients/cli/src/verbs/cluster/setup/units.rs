@@ -97,7 +97,10 @@ impl InitArgs {
     ) -> Result<u8, CliError> {
         let (machine, authority) = (self.machine, self.authority.settings()?);
         let kubeconfig = machine.root.join(SERVER.proof);
-        if machine.root.join(AGENT.proof).exists() && !kubeconfig.exists() {
+        let directory = machine.root.join("var/lib/pontoon");
+        // A restored server has no kubeconfig before its first start.
+        let is_new = !directory.join("server/cluster-id").exists() && !kubeconfig.exists();
+        if is_new && machine.root.join(AGENT.proof).exists() {
             return Err(CliError::hinted(
                 "this machine is a node of a cluster already",
                 "`pontoon cluster join` with a server's token adds a server here",
@@ -108,8 +111,6 @@ impl InitArgs {
             .await?;
         machine.set_addresses(Role::Server, has_only_ipv6())?;
         machine.name_server()?;
-        let directory = machine.root.join("var/lib/pontoon");
-        let is_new = !directory.join("server/cluster-id").exists() && !kubeconfig.exists();
         let permit = state_directory::prepare(&directory).map_err(CliError::file(&directory))?;
         SERVER.start(&machine.root, console).await?;
         drop(permit);
