@@ -336,6 +336,12 @@ impl Group {
             .map(|(hierarchy, directory)| (hierarchy, directory.as_path()))
     }
 
+    /// Makes an OOM kill take all its processes. Only for a container whose group an engine has made.
+    #[doc(hidden)]
+    pub fn kill_together(&self) {
+        limits::kill_together(self);
+    }
+
     /// Kills every process in it. With a unified hierarchy of Linux 5.14 the kernel does it in one step; otherwise the
     /// members are killed until none is left.
     pub fn kill(&self) {

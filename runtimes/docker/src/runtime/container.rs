@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Inner, Sandbox, blocking, driver, state};
+use super::{Inner, Sandbox, blocking, driver, group_of, state};
 use crate::daemon::{CallError, Daemon};
 use crate::logs::Log;
 
@@ -129,8 +129,12 @@ pub(super) async fn inspect(
     if let Some(Status::RUNNING | Status::PAUSED | Status::RESTARTING) = told.status {
         let copy = || AbortOnDropHandle::new(tokio::spawn(log.follow()));
         container.copier.lock().get_or_insert_with(copy);
-        container.record.lock().begun = Some(id);
         let pid = told.pid.and_then(|pid| i32::try_from(pid).ok());
+        // Docker has no option for it.
+        if let Some(path) = pid.and_then(|pid| group_of(pid, &id)) {
+            inner.cgroups.group(&path, None).kill_together();
+        }
+        container.record.lock().begun = Some(id);
         return Ok(ContainerState::Running { pid, started_at });
     }
     let copier = container.copier.lock().take();

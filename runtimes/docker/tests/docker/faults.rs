@@ -182,6 +182,48 @@ async fn a_loaded_image_outlives_a_prune_and_its_removal_leaves_nothing() {
     case.finish().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_image_that_an_earlier_release_loaded_into_docker_outlives_a_prune() {
+    let mut case = case().await;
+    images::load(&*case.runtime()).await;
+    // Release 0.3.0 left the names in Docker and the grants, and had no library.
+    fs::remove_dir_all(case.subject.directory().join("state/images/loaded")).unwrap();
+    case.subject.restart().await;
+    let runtime = case.runtime();
+    let store = runtime.loaded_images().unwrap();
+    let request = |name: &str| pontoon_runtime::ImageRequest {
+        image: name.to_owned(),
+        policy: pontoon_runtime::PullPolicy::Never,
+        logins: Vec::new(),
+    };
+    let images = store.loaded().await.unwrap();
+    let first = &images[0];
+    let details = store.inspect(&request(&first.name)).await.unwrap();
+    store.migrate().await.unwrap();
+    case.subject.engines().docker("image prune --all --force");
+    assert_eq!(store.loaded().await.unwrap(), images);
+    let after = store.inspect(&request(&first.name)).await.unwrap();
+    assert_eq!((after.digest, after.id), (details.digest, details.id));
+
+    // A copy for another node, and a second name, have the same digest.
+    let mut copy = first.clone();
+    copy.name = format!("{}-copy", first.name);
+    let archive = store.export(first).await.unwrap();
+    store.import(&copy, archive).await.unwrap();
+    let mut second = first.clone();
+    second.name = format!("{}-second", first.name);
+    store.add_name(first, &second.name).await.unwrap();
+    case.subject.engines().docker("image prune --all --force");
+    let now = store.loaded().await.unwrap();
+    for image in [copy, second] {
+        assert!(now.contains(&image), "{now:?}");
+        runtime.remove_image(&image.name).await.unwrap();
+    }
+    case.run(&Program::Forever).await;
+    drop(runtime);
+    case.finish().await;
+}
+
 fn listed(case: &mut Case<DockerSubject>) -> String {
     let listed = case
         .subject
