@@ -87,6 +87,7 @@ impl Sharing {
             store.attach(Arc::<Self>::downgrade(&sharing));
         }
         if !sharing.stores().is_empty() {
+            tasks.spawn(sharing.clone().migrate());
             tasks.spawn(sharing.clone().keep_offering());
             tasks.spawn(sharing.clone().keep_dropping_pins(ledger.clone()));
             if has_port {

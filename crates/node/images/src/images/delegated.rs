@@ -31,10 +31,12 @@ use crate::logins::{Login, Logins, Owner};
 use crate::reference::{Reference, Version};
 use crate::sharing::Sharing;
 
+mod aliases;
 mod backing;
 mod inspect;
 mod loaded;
 
+use aliases::Aliases;
 use backing::{Backing, copy_name, is_copy};
 
 /// An image that an engine has.
@@ -120,6 +122,7 @@ pub struct Delegated<E> {
     backing: Arc<Backing<E>>,
     /// The loaded images. It never asks a registry.
     own: Images<Backing<E>>,
+    aliases: Aliases,
     logins: Option<PathBuf>,
     pulls: Flights<Result<Kept, RuntimeError>>,
 }
@@ -130,6 +133,7 @@ impl<E: Engine> Delegated<E> {
     pub fn new(engine: Arc<E>, state: PathBuf, logins: Option<PathBuf>) -> Self {
         let loaded = state.join("loaded");
         let backing = Arc::new(Backing::new(Arc::clone(&engine), loaded.join("library")));
+        let aliases = Aliases::new(&loaded);
         let settings = ImageSettings {
             registries: PathBuf::new(),
             logins: None,
@@ -137,6 +141,7 @@ impl<E: Engine> Delegated<E> {
         };
         Self {
             own: Images::new(Arc::clone(&backing), settings),
+            aliases,
             backing,
             engine,
             grants: Arc::new(Grants::new(&state)),
@@ -227,7 +232,21 @@ impl<E: Engine> Delegated<E> {
         &self,
         mut of_engine: Vec<StoredImage>,
     ) -> Result<Vec<StoredImage>, RuntimeError> {
-        let mut all = self.own.list().await?;
+        let mut all = Vec::<StoredImage>::new();
+        for image in self.own.list().await? {
+            for name in &image.names {
+                let digest = self.alias(name).await?;
+                let digest = digest.unwrap_or_else(|| image.digest.clone());
+                match all.iter_mut().find(|it| it.digest == digest) {
+                    Some(known) => known.names.push(name.clone()),
+                    None => all.push(StoredImage {
+                        names: vec![name.clone()],
+                        digest,
+                        size_bytes: image.size_bytes,
+                    }),
+                }
+            }
+        }
         let own = BTreeSet::from_iter(all.iter().flat_map(|it| it.names.clone()));
         for image in &mut of_engine {
             image.names.retain(|it| !is_copy(it) && !own.contains(it));
@@ -245,6 +264,7 @@ impl<E: Engine> Delegated<E> {
         let loading = self.cache.loading.read().await;
         let names = self.own.load(archive).await?;
         for name in &names {
+            self.aliases.forget(&read(name)?)?;
             self.name_in_engine(name).await?;
         }
         drop(loading);
@@ -269,6 +289,7 @@ impl<E: Engine> Delegated<E> {
             Err(RuntimeError::NotFound { .. }) => return Ok(false),
             removed => removed?,
         }
+        self.aliases.forget(&read(name)?)?;
         self.collect().await;
         Ok(true)
     }

@@ -81,6 +81,11 @@ pub trait LoadedImages: Send + Sync {
     /// Lets all later pulls ask other nodes.
     fn attach(&self, peers: Weak<dyn ImagePeers>);
 
+    /// Takes the images that an earlier release has loaded elsewhere into the node's store. It can be repeated.
+    async fn migrate(&self) -> Result<(), RuntimeError> {
+        Ok(())
+    }
+
     /// The images whose blobs other nodes can get.
     async fn pulled(&self) -> Result<Vec<PulledImage>, RuntimeError> {
         Ok(Vec::new())

@@ -21,7 +21,9 @@ impl<E: Engine> Delegated<E> {
         let name = read(&request.image)?;
         let logins = store::logins(&request.logins, self.logins.as_deref()).await?;
         if request.policy != PullPolicy::Always && self.own.has(&request.image).await? {
-            return self.own.inspect(&locally(&request.image)).await;
+            let details = self.own.inspect(&locally(&request.image)).await?;
+            let digest = self.alias(&request.image).await?.unwrap_or(details.digest);
+            return Ok(ImageDetails { digest, ..details });
         }
         if request.policy != PullPolicy::Always
             && let Some(kept) = self.engine.find(&name).await?

@@ -1,5 +1,5 @@
 //! The loaded images of a runtime with an engine: those of the node's library, and those that other
-//! users of the engine, or release 0.3.0, have left only there.
+//! users of the engine have left only there. Those of release 0.3.0 move into the library.
 
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::{Arc, Weak};
 
-use super::{Delegated, Engine, is_copy};
+use super::{Delegated, Engine, is_copy, locally};
 use crate::image::Digest;
 use crate::images::refusal::{absent, unavailable};
 use crate::images::{NOT_LOADED, read, second_name};
@@ -31,12 +31,67 @@ impl<E: Engine> Delegated<E> {
             || (has_registry && !self.grants.knows(&place, &kept.id));
         Ok((!is_pulled && self.permits(&place, &kept, &[])?).then_some(kept.id))
     }
+
+    /// The engine's id, if the library's image of this name is known by that.
+    pub(super) async fn alias(&self, image: &str) -> Result<Option<String>, RuntimeError> {
+        let name = read(image)?;
+        if !self.aliases.has_any(&name) {
+            return Ok(None);
+        }
+        let id = self.own.inspect(&locally(image)).await?.id;
+        let is_alias = self.aliases.has(&name, &id.parse().map_err(unavailable)?);
+        Ok(is_alias.then_some(id))
+    }
+
+    /// The image as the library knows it.
+    async fn in_library(&self, image: &LoadedImage) -> Result<LoadedImage, RuntimeError> {
+        let mut image = image.clone();
+        if self.alias(&image.name).await?.as_ref() == Some(&image.digest) {
+            image.digest = self.own.inspect(&locally(&image.name)).await?.digest;
+        }
+        Ok(image)
+    }
+
+    /// Puts an image into the library, where it keeps the digest under which it came.
+    async fn keep(
+        &self,
+        image: &LoadedImage,
+        archive: ImageArchive,
+        conflict: NameConflict,
+    ) -> Result<(), RuntimeError> {
+        let name = read(&image.name)?;
+        (self.aliases).add(&name, &image.digest.parse().map_err(unavailable)?)?;
+        self.own.receive(image, archive, conflict).await?;
+        if self.own.loaded().await?.contains(image) {
+            self.aliases.forget(&name)?;
+        }
+        Ok(())
+    }
+
+    /// Copies an image that this node has loaded into the engine alone. Only a load leaves a grant for it.
+    async fn take_over(&self, image: &LoadedImage) -> Result<(), RuntimeError> {
+        // A load of the same name must not be overwritten.
+        let _alone = self.cache.loading.write().await;
+        let (name, id) = (read(&image.name)?, image.digest.parse::<Digest>());
+        if self.own.has(&image.name).await?
+            || !id.is_ok_and(|id| self.grants.knows(&name.place(), &id))
+        {
+            return Ok(());
+        }
+        let archive = self.export(image).await?;
+        self.keep(image, archive, NameConflict::Keep).await
+    }
 }
 
 #[async_trait]
 impl<E: Engine> LoadedImages for Delegated<E> {
     async fn loaded(&self) -> Result<Vec<LoadedImage>, RuntimeError> {
         let mut found = self.own.loaded().await?;
+        for image in &mut found {
+            if let Some(id) = self.alias(&image.name).await? {
+                image.digest = id;
+            }
+        }
         let own = BTreeSet::from_iter(found.iter().map(|it| it.name.clone()));
         for reference in self.engine.names().await? {
             let name = reference.to_string();
@@ -57,7 +112,7 @@ impl<E: Engine> LoadedImages for Delegated<E> {
 
     async fn export(&self, image: &LoadedImage) -> Result<ImageArchive, RuntimeError> {
         if self.own.has(&image.name).await? {
-            return self.own.export(image).await;
+            return self.own.export(&self.in_library(image).await?).await;
         }
         let (name, engine) = (read(&image.name)?, Arc::clone(&self.engine));
         let id = self.loaded_id(&name).await?;
@@ -87,13 +142,26 @@ impl<E: Engine> LoadedImages for Delegated<E> {
             return Ok(());
         };
         if self.own.has(&image.name).await? {
-            self.own.add_name(image, name).await?;
+            let kept = self.in_library(image).await?;
+            if kept != *image {
+                self.aliases.add(&second, &digest)?;
+            }
+            self.own.add_name(&kept, name).await?;
             return self.name_in_engine(name).await;
         }
         if self.loaded_id(&first).await?.as_ref() != Some(&digest) {
             return Err(absent(&image.name, NOT_LOADED));
         }
         self.engine.tag(&digest, &second.place(), tag).await
+    }
+
+    async fn migrate(&self) -> Result<(), RuntimeError> {
+        let mut result = Ok(());
+        for image in self.loaded().await? {
+            result = result.and(Box::pin(self.take_over(&image)).await);
+        }
+        self.collect().await;
+        result
     }
 
     fn attach(&self, peers: Weak<dyn ImagePeers>) {
@@ -110,14 +178,8 @@ impl<E: Engine> LoadedImages for Delegated<E> {
         if conflict == NameConflict::Keep && self.has(&image.name).await? {
             return Ok(());
         }
-        self.own.receive(image, archive, conflict).await?;
+        self.keep(image, archive, conflict).await?;
         self.name_in_engine(&image.name).await?;
-        // The cluster counts the copies of an image that came from an engine by the engine's id.
-        if !self.own.loaded().await?.contains(image)
-            && self.find(&image.name).await?.id.as_str() == image.digest
-        {
-            self.forget_own(&image.name).await?;
-        }
         drop(loading);
         self.collect().await;
         Ok(())
