@@ -221,6 +221,10 @@ clear_files() {
   rmdir /var/log/{pods,containers} /run/secrets{/kubernetes.io{/serviceaccount,},} 2>/dev/null || true
   [ -z "$keep_data" ] || return 0
   each data delete
+  # The addresses of servers, which root's commands remember.
+  local notes=${XDG_DATA_HOME:-$(getent passwd 0 | cut -d : -f 6)/.local/share}/pontoon
+  rm -rf "$notes/servers"
+  rmdir "$notes" 2>/dev/null || true
   # Files that are left keep their owner.
   [ -n "$(data)" ] || ! getent passwd pontoon >/dev/null || userdel pontoon
   rm -rf /etc/systemd/system/pontoon-{agent,proxy,server,updater}.service.d
