@@ -6,6 +6,7 @@
 //!
 //! This crate is internal to Pontoon, and promises no stable interface.
 
+mod fingerprint;
 mod handle;
 mod limits;
 mod receive;

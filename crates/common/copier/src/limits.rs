@@ -1,6 +1,6 @@
 //! Bounds of a copy. Each says why that number.
 
-/// What a copy hashes and sends as one. Its index takes 160 MB for a terabyte, and the queue of a
+/// What a copy hashes and sends as one. Its index takes 235 MB for a terabyte, and the queue of a
 /// move's tunnel 4 MB. Both nodes of a move must agree on it.
 pub const BLOCK_BYTES: usize = 256 << 10;
 

@@ -4,6 +4,7 @@
 //! exactly, whatever pods wrote during a scan. A later scan skips a file only if its inode and its
 //! ctime prove that nobody has written to it. No program can set a ctime.
 
+use crate::fingerprint::{self, Fingerprint};
 use crate::handle::{self, Handle};
 use crate::limits::{BLOCK_BYTES, DEPTH_LEVELS, SETTLE_SECONDS};
 use crate::{Progress, Source};
@@ -54,11 +55,18 @@ struct Entry {
     device: u64,
     /// Of a further name: the path of the first one.
     first: Vec<Bytes>,
-    /// The hashes by offset, in order. Blocks of zeros are left out.
-    blocks: Vec<(u64, [u8; 32])>,
+    /// In order. Blocks of zeros are left out.
+    blocks: Vec<Block>,
     children: BTreeMap<Bytes, Entry>,
     /// The file and its ctime, if any later write is certain to change that.
     stamp: Option<(Identity, i64, i64)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Block {
+    offset: u64,
+    hash: [u8; 32],
+    fingerprint: Fingerprint,
 }
 
 /// Gives the second before which a ctime proves something in the scan that follows.
@@ -105,6 +113,7 @@ impl Index {
             entered: 0,
             firsts: HashMap::new(),
             buffer: vec![0; BLOCK_BYTES],
+            scratch: Vec::new(),
         };
         let root = Handle::root(root)?;
         let attributes = root.attributes()?;
@@ -135,7 +144,7 @@ impl Entry {
             hasher.update(text);
             hasher.update(&[0]);
         }
-        for (offset, hash) in &self.blocks {
+        for Block { offset, hash, .. } in &self.blocks {
             hasher.update(&offset.to_le_bytes());
             hasher.update(hash);
         }
@@ -167,6 +176,7 @@ struct Scan<'a> {
     /// Files with several names: the first name, and whether this scan has made it in the copy.
     firsts: HashMap<Identity, (Vec<Bytes>, bool)>,
     buffer: Vec<u8>,
+    scratch: Vec<u8>,
 }
 
 impl Scan<'_> {
@@ -294,11 +304,7 @@ impl Scan<'_> {
         Ok(())
     }
 
-    fn blocks(
-        &mut self,
-        file: &Handle,
-        known: &[(u64, [u8; 32])],
-    ) -> io::Result<Vec<(u64, [u8; 32])>> {
+    fn blocks(&mut self, file: &Handle, known: &[Block]) -> io::Result<Vec<Block>> {
         let (size, file) = (file.metadata.len(), file.open(OFlags::RDONLY)?);
         let (mut blocks, mut next) = (Vec::new(), 0);
         while next < size {
@@ -314,16 +320,22 @@ impl Scan<'_> {
             if *data == ZEROS[..length] {
                 continue;
             }
-            let block = (offset, hash_block(data));
-            blocks.push(block);
-            if known.binary_search(&block).is_err() {
-                let data = Bytes::copy_from_slice(data);
-                self.emit(Change::Write(WriteBlock { offset, data }))?;
+            let fingerprint = fingerprint::of(data, &mut self.scratch)?;
+            if let Some(block) = find(known, offset).filter(|it| it.fingerprint == fingerprint) {
+                blocks.push(*block);
+                continue;
             }
+            blocks.push(Block {
+                offset,
+                hash: hash_block(data),
+                fingerprint,
+            });
+            let data = Bytes::copy_from_slice(data);
+            self.emit(Change::Write(WriteBlock { offset, data }))?;
         }
-        for (offset, _) in known.iter().filter(|(offset, _)| *offset < size) {
-            if blocks.binary_search_by_key(offset, |it| it.0).is_err() {
-                self.emit(Change::Clear(*offset))?;
+        for block in known.iter().filter(|it| it.offset < size) {
+            if find(&blocks, block.offset).is_none() {
+                self.emit(Change::Clear(block.offset))?;
             }
         }
         blocks.shrink_to_fit();
@@ -331,7 +343,11 @@ impl Scan<'_> {
     }
 }
 
-/// Stopped pods wait for this. `ring` has vector code for CPUs without SHA extensions, and `sha2` has none.
+fn find(blocks: &[Block], offset: u64) -> Option<&Block> {
+    blocks.get(blocks.binary_search_by_key(&offset, |it| it.offset).ok()?)
+}
+
+/// `ring` has vector code for CPUs without SHA extensions, and `sha2` has none.
 fn hash_block(data: &[u8]) -> [u8; 32] {
     let mut hash = [0; 32];
     hash.copy_from_slice(digest(&SHA256, data).as_ref());
