@@ -96,7 +96,14 @@ pub(crate) const COMPRESSION_RATIO: usize = 16;
 /// at most some 70 MB of usual pods.
 pub(crate) const PLAIN_PODS: usize = 6_000;
 
-/// A packed pod is a difference to another if that takes at most this part of its JSON. Compression
+/// Another resource is packed beyond this many objects. Controllers walk smaller ones whole, and would
+/// unpack them each time.
+pub(crate) const PLAIN_OBJECTS: usize = 50_000;
+
+/// A difference of this size is always taken: the name, uid, revision and times of a small object.
+pub(crate) const DELTA_BYTES: usize = 160;
+
+/// A packed object is a difference to another if that takes at most this part of its JSON. Compression
 /// alone leaves about a fifth.
 pub(crate) const DELTA_SHARE: usize = 8;
 

@@ -1,17 +1,18 @@
-//! Chooses the pods that a view holds packed: all but those that were written or borrowed last.
+//! Chooses the objects that a view holds packed: pods and those of very numerous resources, except the
+//! ones that were written or borrowed last.
 //!
 //! Packing changes no answer of a view, so replicas need not agree on it.
 
 use crate::change::ChangeSet;
 use crate::key::Key;
-use crate::limits::{DELTA_SHARE, PACKED_AT_ONCE, PLAIN_PODS};
+use crate::limits::{DELTA_BYTES, DELTA_SHARE, PACKED_AT_ONCE, PLAIN_OBJECTS, PLAIN_PODS};
 use crate::object::{Object, PODS};
 use crate::slot::{Compressed, Form, Packed, expanded};
 use crate::view::View;
 use crate::{compression, delta};
 use bytes::Bytes;
 use pontoon_types::Revision;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, PoisonError, Weak};
 
 #[derive(Debug, Default)]
@@ -20,8 +21,12 @@ pub(crate) struct Packer {
     recent: VecDeque<(Key, Revision)>,
     /// The length of `recent` after the last sweep.
     swept: usize,
-    /// By the uid of an owner, the last of its pods that was packed without a base.
-    bases: BTreeMap<Arc<str>, Weak<[u8]>>,
+    /// The resources with more than [`PLAIN_OBJECTS`] at the last count.
+    numerous: BTreeSet<Arc<str>>,
+    /// Objects that may still be added before the next count.
+    until_count: usize,
+    /// By [`family`], the last object that was packed without a base.
+    bases: BTreeMap<Arc<str>, Weak<Box<[u8]>>>,
     /// Entries of `bases` since the unused ones were dropped.
     added: usize,
     /// The base that was used last, with its JSON. Pods of one owner mostly follow each other.
@@ -31,9 +36,9 @@ pub(crate) struct Packer {
 impl Packer {
     /// Adds an object to a view that is being loaded. `stored` is its value in the store.
     pub(crate) fn load(&mut self, view: &mut View, object: &Arc<Object>, stored: &[u8]) {
-        let form = if &*object.key.resource != PODS {
+        let form = if !self.packs(view, &object.key) {
             None
-        } else if self.recent.len() < PLAIN_PODS {
+        } else if &*object.key.resource == PODS && self.recent.len() < PLAIN_PODS {
             self.recent.push_back((object.key.clone(), object.revision));
             None
         } else {
@@ -52,10 +57,12 @@ impl Packer {
             .iter()
             .flat_map(|set| &set.changes)
             .flat_map(|it| &it.after);
-        let pods = written.filter(|it| &*it.key.resource == PODS);
         let known = self.recent.len();
-        self.recent
-            .extend(pods.map(|it| (it.key.clone(), it.revision)));
+        for object in written {
+            if self.packs(view, &object.key) {
+                self.recent.push_back((object.key.clone(), object.revision));
+            }
+        }
         let turns = self.recent.len() - known + PACKED_AT_ONCE;
         let lent = std::mem::take(&mut *view.lent.lock().unwrap_or_else(PoisonError::into_inner));
         self.recent.extend(lent);
@@ -68,12 +75,27 @@ impl Packer {
             if view.stored(&key).is_none_or(|it| it.revision() != revision) {
                 continue;
             }
-            if *is_small.get_or_insert_with(|| view.count(PODS, None) <= PLAIN_PODS) {
+            if &*key.resource == PODS
+                && *is_small.get_or_insert_with(|| view.count(PODS, None) <= PLAIN_PODS)
+            {
                 self.recent.push_back((key, revision));
             } else {
                 self.pack(view, &key);
             }
         }
+    }
+
+    /// Whether a new version is to be packed some day. A count visits every namespace, so it is rare.
+    fn packs(&mut self, view: &View, key: &Key) -> bool {
+        if self.until_count == 0 {
+            self.until_count = PLAIN_OBJECTS / 8;
+            let all = view.counts.keys().cloned();
+            self.numerous = all
+                .filter(|it| view.count(it, None) > PLAIN_OBJECTS)
+                .collect();
+        }
+        self.until_count -= 1;
+        &*key.resource == PODS || self.numerous.contains(&key.resource)
     }
 
     /// Drops replaced versions whenever the list has doubled, so that a small cluster does not hold
@@ -103,33 +125,46 @@ impl Packer {
         slot.form = Form::Packed(Arc::new(packed));
     }
 
-    fn as_delta(&mut self, pod: &Object) -> Option<(Compressed, Box<[u8]>)> {
-        let base = self.bases.get(&pod.controller()?.uid)?.upgrade()?;
+    fn as_delta(&mut self, object: &Object) -> Option<(Compressed, Box<[u8]>)> {
+        let base = self.bases.get(family(object))?.upgrade()?;
+        if !compression::suits(&object.key, &object.json) {
+            return None;
+        }
         let last = self.last.take().filter(|it| Arc::ptr_eq(&it.0, &base));
         let last = last.unwrap_or_else(|| (base.clone(), expanded(&base)));
-        let most = pod.json.len() / DELTA_SHARE;
-        let delta = delta::between(&self.last.insert(last).1, &pod.json, most)?;
+        let most = DELTA_BYTES.max(object.json.len() / DELTA_SHARE);
+        let delta = delta::between(&self.last.insert(last).1, &object.json, most)?;
         Some((base, delta))
     }
 
-    fn as_base(&mut self, pod: &Object, stored: Option<&[u8]>) -> Option<(Compressed, Box<[u8]>)> {
-        let base: Compressed = match stored {
+    fn as_base(
+        &mut self,
+        object: &Object,
+        stored: Option<&[u8]>,
+    ) -> Option<(Compressed, Box<[u8]>)> {
+        let base: Compressed = Arc::new(match stored {
             Some(stored) => stored.into(),
-            None if compression::suits(&pod.key, &pod.json) => {
-                compression::compress(&pod.json)?[..].into()
+            None if compression::suits(&object.key, &object.json) => {
+                compression::compress(&object.json)?[..].into()
             }
             None => return None,
-        };
-        if let Some(owner) = pod.controller() {
-            self.added += 1;
-            if self.added > self.bases.len() / 2 {
-                self.added = 0;
-                self.bases.retain(|_, base| base.strong_count() > 0);
-            }
-            self.bases.insert(owner.uid.clone(), Arc::downgrade(&base));
+        });
+        self.added += 1;
+        if self.added > self.bases.len() / 2 {
+            self.added = 0;
+            self.bases.retain(|_, base| base.strong_count() > 0);
         }
+        self.bases
+            .insert(family(object).clone(), Arc::downgrade(&base));
         Some((base, Box::default()))
     }
+}
+
+/// Names the objects that are likely to be alike: the uid of their owner, or else their resource.
+fn family(object: &Object) -> &Arc<str> {
+    object
+        .controller()
+        .map_or(&object.key.resource, |it| &it.uid)
 }
 
 #[cfg(test)]
@@ -199,7 +234,7 @@ mod tests {
             Form::Packed(packed) => Some(packed.base.as_ptr()),
             Form::Plain(_) => None,
         });
-        let bases = std::collections::BTreeSet::from_iter(bases);
+        let bases = BTreeSet::from_iter(bases);
         assert_eq!(bases.len(), 10, "one for each owner");
         assert_eq!(view.changes_since(&plain).count(), MANY - 1_000);
         let kept = view.stored(&key(0)).unwrap().summary::<Length>().unwrap();
@@ -233,6 +268,32 @@ mod tests {
             invariant::digest(&machine.view())
         );
         assert_eq!(packed(&loaded), MANY - 1 - PLAIN_PODS);
+    }
+
+    #[test]
+    fn a_very_numerous_resource_is_packed_too_unless_it_is_secret() {
+        const COUNT: usize = PLAIN_OBJECTS + 4 * PLAIN_PODS;
+        for (resource, is_packed) in [("configmaps", true), ("secrets", false)] {
+            let kv = Arc::new(MemKv::default());
+            let mut machine = Machine::open(kv.clone()).unwrap();
+            let key = |number: usize| Key::new(resource, "n", &format!("{number:06}"));
+            let text = |number: usize| format!("{number:0300}");
+            for first in (0..COUNT).step_by(2_000) {
+                let all = (first..first + 2_000).fold(Transaction::default(), |all, number| {
+                    let object =
+                        json!({"metadata": {"uid": number.to_string()}, "text": text(number)});
+                    all.put(key(number), encode(&object).unwrap())
+                });
+                apply(&mut machine, all);
+                assert!(first > PLAIN_OBJECTS || packed(&machine.view()) == 0);
+            }
+            for view in [machine.view(), Machine::open(kv).unwrap().view()] {
+                assert_eq!(packed(&view) >= PLAIN_PODS / 2, is_packed, "{resource}");
+                for (number, it) in view.list(resource, None).enumerate().skip(PLAIN_OBJECTS) {
+                    assert_eq!(it.value().unwrap()["text"], text(number));
+                }
+            }
+        }
     }
 
     #[test]

@@ -26,15 +26,15 @@ pub(crate) enum Form {
     Packed(Arc<Packed>),
 }
 
-/// JSON as [`compression::compress`] makes it.
-pub(crate) type Compressed = Arc<[u8]>;
+/// JSON as [`compression::compress`] makes it. With a thin pointer, a [`Packed`] takes 256 bytes and not 320.
+pub(crate) type Compressed = Arc<Box<[u8]>>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Packed {
     key: Key,
     revision: Revision,
     meta: Meta,
-    /// Its own JSON, or that of another pod of its owner.
+    /// Its own JSON, or that of a similar object.
     pub(crate) base: Compressed,
     /// Empty when the base is its own.
     delta: Box<[u8]>,

@@ -326,6 +326,12 @@ impl View {
         let sibling = || self.dependents(&object.meta.owners.first()?.uid).next();
         let last = last.map(|it| (&it.key, &it.meta));
         let Some((key, meta)) = last.or_else(|| sibling().map(|it| (it.key(), it.meta()))) else {
+            if let Some((resource, counts)) = self.counts.get_key_value(&object.key.resource) {
+                object.key.resource = resource.clone();
+                if let Some((namespace, _)) = counts.get_key_value(&object.key.namespace) {
+                    object.key.namespace = namespace.clone();
+                }
+            }
             return;
         };
         fn share<T: Clone + PartialEq>(own: &mut T, other: &T) {
