@@ -177,7 +177,7 @@ impl NodeFeed {
         if !self.capabilities.rehearsals && scratch::is_scratch(&pod.key.namespace) {
             return None;
         }
-        let mut json = pod.json.clone();
+        let mut json = without_managed_fields(pod);
         if !self.capabilities.tokens || self.capabilities.encryption == Standing::TooOld {
             let mut value = pod.value().inspect_err(unreadable).ok()?;
             if self.capabilities.encryption.withholds(&value) {
@@ -227,6 +227,15 @@ impl NodeFeed {
             name: key.name.to_string(),
             uid: uid.to_string(),
         })))
+    }
+}
+
+/// They are half of a pod's JSON, and no node reads them.
+fn without_managed_fields(pod: &Object) -> Bytes {
+    let whole = pod.raw();
+    match whole.get("metadata").and_then(|it| it.get("managedFields")) {
+        Some(managed) => whole.replaced(&[(managed, b"null")]).into(),
+        None => pod.json.clone(),
     }
 }
 
