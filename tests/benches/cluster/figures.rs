@@ -101,7 +101,9 @@ const ALL: &[(&str, Group)] = &[
     ("etcd-failover", |run| run.block_on(etcd::fail_over)),
     ("kubernetes", |run| run.block_on(kubernetes::compare)),
     ("moves", |run| run.call(moves::measure)),
-    ("drain", |run| run.call(volume_move::measure)),
+    ("drain", |run| {
+        volume_move::measure(1, run.effort, run.report)
+    }),
     ("start", |run| run.block_on(start::measure)),
     ("footprint", |run| run.block_on(footprint::measure)),
     ("writes", |run| run.block_on(writes::measure)),
@@ -141,6 +143,9 @@ const ALL: &[(&str, Group)] = &[
 /// Groups that run only when a filter is their whole name. So does `load-NAME` for each profiled scenario.
 const ON_REQUEST: &[(&str, Group)] = &[
     ("churn", |run| run.block_on(rollout::churn)),
+    ("large-move", |run| {
+        volume_move::measure(10, run.effort, run.report)
+    }),
     ("etcd-writes-1", |run| {
         run.block_on_with(etcd::measure_writes, 1)
     }),

@@ -1,6 +1,6 @@
 //! How fast a cluster is, and what it costs: the figures of docs/contributing/benchmarks.md.
 //!
-//! `make bench BENCH="[FILTER...] [--quick] [--guest]"`. Each figure warms up, is
+//! `make bench BENCH="[FILTER...] [--quick] [--guest] [--json=FILE]"`. Each figure warms up, is
 //! repeated, and is printed with its spread; percentiles are over all samples. Nothing here judges
 //! by exit code: a slow machine is a number, not a failure.
 //!
@@ -77,5 +77,8 @@ fn main() -> Result<()> {
         }
     }
     println!("\n{}", report.table());
+    if let Some(file) = given.iter().find_map(|it| it.strip_prefix("--json=")) {
+        std::fs::write(file, report.json()).with_context(|| format!("write {file}"))?;
+    }
     Ok(())
 }

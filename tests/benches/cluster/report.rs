@@ -1,6 +1,7 @@
 //! Figures as people read them: a line when it is known, a table at the end.
 
 use crate::{load::Load, samples::Samples};
+use serde_json::{Value, json};
 use std::fmt::Write as _;
 
 /// What a number counts.
@@ -52,6 +53,8 @@ pub struct Figure {
     pub aim_p99: Option<f64>,
     /// The reference beside it, in the same unit.
     pub peer: Option<String>,
+    /// The name and the median of that reference, for the manual's tables.
+    pub peer_median: Option<(&'static str, f64)>,
 }
 
 impl Figure {
@@ -65,6 +68,7 @@ impl Figure {
             aim,
             aim_p99,
             peer,
+            peer_median: None,
         }
     }
 
@@ -105,6 +109,13 @@ impl Figure {
 
     pub fn peer(mut self, peer: impl Into<String>) -> Self {
         self.peer = Some(peer.into());
+        self
+    }
+
+    pub fn against(mut self, name: &'static str, median: f64) -> Self {
+        let text = || format!("{name} {} {}", number(median), self.unit.name());
+        self.peer = self.peer.take().or_else(|| Some(text()));
+        self.peer_median = Some((name, median));
         self
     }
 
@@ -167,6 +178,7 @@ pub fn number(value: f64) -> String {
 #[derive(Debug, Default)]
 pub struct Report {
     rows: Vec<String>,
+    records: Vec<Value>,
 }
 
 impl Report {
@@ -183,6 +195,12 @@ impl Report {
             "| {} | {median} | {spread} | {aim} | {peer} |",
             figure.name
         ));
+        let (values, peer) = (&figure.values, figure.peer_median);
+        self.records.push(json!({
+            "name": figure.name, "unit": figure.unit.name(), "median": values.median(),
+            "smallest": values.smallest(), "largest": values.largest(), "count": values.count(),
+            "peer": peer.map(|it| it.0), "peer_median": peer.map(|it| it.1),
+        }));
     }
 
     /// A group that could not be measured stays visible.
@@ -192,7 +210,11 @@ impl Report {
             .push(format!("| {name} | not measured | {error} | - | - |"));
     }
 
-    /// As docs/contributing/benchmarks.md shows it.
+    /// The figures for `make qualify`.
+    pub fn json(&self) -> String {
+        Value::from(self.records.clone()).to_string()
+    }
+
     pub fn table(&self) -> String {
         let head = "| what | median | min / median / max | aim | peer, in this run |\n|---|---|---|---|---|\n";
         format!("{head}{}\n", self.rows.join("\n"))

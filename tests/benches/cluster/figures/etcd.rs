@@ -117,7 +117,8 @@ pub async fn fail_over(effort: Effort, report: &mut Report) -> Result<()> {
     let pontoon = failover::measure::<Members>(repetitions).await?;
     let name = "failover: from the leader's kill -9 to the next write acknowledged, three members";
     let figure = Figure::times(name, pontoon).aim(1_000.0);
-    report.add(&figure.peer(beside(&etcd, "ms")));
+    let figure = figure.peer(beside(&etcd, "ms"));
+    report.add(&figure.against("etcd", etcd.median()));
     Ok(())
 }
 
@@ -233,7 +234,7 @@ async fn deliver<S: Store>(watched: &S, written: &S, events: usize) -> Result<Sa
 const fn aim(read: bool, members: usize, clients: usize) -> Option<f64> {
     match (read, members, clients) {
         (false, 3, 1) => Some(1.0),
-        (false, 3, 100..) => Some(1.5),
+        (false, _, 100..) => Some(1.2),
         (true, 3, _) => Some(5.0),
         _ => None,
     }
@@ -259,14 +260,15 @@ fn tell_load(name: &str, times: Option<f64>, ours: Costly, theirs: &Costly, repo
         number(theirs.load.latencies.percentile(99.0))
     );
     let aim = times.map(|times| times * theirs.load.rates.median());
-    report.add(&Figure::of_load(name, ours.load).aim(aim).peer(peer));
+    let figure = Figure::of_load(name, ours.load).aim(aim).peer(peer);
+    report.add(&figure.against("etcd", theirs.load.rates.median()));
     for (whose, ours, theirs) in [
         ("the servers", ours.servers, theirs.servers),
         ("the clients", ours.clients, theirs.clients),
     ] {
         let name = format!("{name}: processor time of {whose} for each");
         let figure = Figure::one(name, Unit::Microseconds, ours);
-        report.add(&figure.peer(format!("etcd {} µs", number(theirs))));
+        report.add(&figure.against("etcd", theirs));
     }
 }
 
@@ -277,7 +279,7 @@ fn tell_writes(members: usize, pontoon: Vec<Writes>, etcd: Vec<Writes>, report: 
         tell_load(&name, times, ours.cost, &theirs.cost, report);
         let name = format!("{name}: bytes to the disk for each");
         let figure = Figure::one(name, Unit::Bytes, ours.disk_bytes);
-        report.add(&figure.peer(format!("etcd {} B", number(theirs.disk_bytes))));
+        report.add(&figure.against("etcd", theirs.disk_bytes));
     }
 }
 
@@ -297,8 +299,8 @@ fn tell(members: usize, pontoon: Measured, etcd: Measured, report: &mut Report) 
     report.add(&Figure::times(name, pontoon.delivery).peer(peer));
     let name = format!("resident after that, {of}, all together");
     let figure = Figure::one(name, Unit::Megabytes, pontoon.resident);
-    report.add(&figure.peer(format!("etcd {} MB", number(etcd.resident))));
+    report.add(&figure.against("etcd", etcd.resident));
     let name = format!("bytes to the disk for each write, {of}, all client counts together");
     let figure = Figure::one(name, Unit::Bytes, pontoon.bytes_per_write);
-    report.add(&figure.peer(format!("etcd {} B", number(etcd.bytes_per_write))));
+    report.add(&figure.against("etcd", etcd.bytes_per_write));
 }

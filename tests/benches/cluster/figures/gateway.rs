@@ -21,6 +21,9 @@ const BACKEND: &str = "192.0.2.1";
 /// Each with what it adds to the ports 80 and 443.
 const PROXIES: [(&str, u16); 3] = [("nginx", 1000), ("HAProxy", 2000), ("Pontoon", 0)];
 
+/// Of nginx's rate.
+const AIM: f64 = 1.1;
+
 const NGINX: &str = "
 upstream web { server 192.0.2.1:9000; keepalive 256; keepalive_requests 1000000000; }
 server {
@@ -182,10 +185,14 @@ fn compare(scheme: &str, port: u16, effort: Effort, report: &mut Report) -> Resu
             tails.add(tail);
         }
     }
-    let aim = samples[0].0.median();
+    let nginx = samples[0].0.median();
     for ((name, _), (rates, tails)) in PROXIES.into_iter().zip(samples) {
         let what = format!("{name}, {scheme}: requests for 1 KiB, 64 connections");
-        report.add(&Figure::rates(what, rates).aim((name == "Pontoon").then_some(aim)));
+        let figure = Figure::rates(what, rates);
+        report.add(&match name {
+            "Pontoon" => figure.aim(nginx * AIM).against("nginx", nginx),
+            _ => figure,
+        });
         report.add(&Figure::times(format!("{name}, {scheme}: p99"), tails));
     }
     Ok(())

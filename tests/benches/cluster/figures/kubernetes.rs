@@ -57,7 +57,8 @@ pub async fn compare(effort: Effort, report: &mut Report) -> Result<()> {
                 their / our
             };
             let name = format!("{}: against Kubernetes", ours.speed.name);
-            report.add(&ours.speed.peer(beside(&theirs.speed)));
+            let speed = ours.speed.peer(beside(&theirs.speed));
+            report.add(&speed.against("Kubernetes", their));
             report.add(&Figure::one(name, Unit::Speedup, ratio).aim(aim));
             report.add(&ours.cpu.peer(beside(&theirs.cpu)));
         }

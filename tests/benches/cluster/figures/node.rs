@@ -2,7 +2,7 @@
 
 use super::footprint::SETTLE;
 use super::pods::{self, Workload};
-use super::runtimes::{IMAGE, image_archive, join, remove_pods};
+use super::runtimes::{IMAGE, containerd_burst, image_archive, join, remove_pods};
 use super::{Effort, objects};
 use crate::report::{Figure, Report, Unit};
 use crate::server::{self, Mode, Server};
@@ -14,9 +14,6 @@ use std::path::Path;
 use std::time::Instant;
 
 const PODS: usize = 110;
-
-/// Runs of `ctr` at once: enough to keep a small machine busy.
-const STARTERS: usize = 8;
 
 pub async fn measure(runtime: &'static str, effort: Effort, report: &mut Report) -> Result<()> {
     let engines = Engines::start(&root());
@@ -70,18 +67,10 @@ pub async fn containerd_alone(effort: Effort, report: &mut Report) -> Result<()>
         "images import {}",
         image_archive(directory.path())?.display()
     ));
-    let (count, begun) = (effort.of(PODS), Instant::now());
-    std::thread::scope(|scope| {
-        for first in 0..STARTERS {
-            scope.spawn(move || {
-                for at in (first..count).step_by(STARTERS) {
-                    ctr(format!("run --detach --null-io --cgroup /pontoon-bench-{at} {IMAGE} bare-{at} sleep 86400"));
-                }
-            });
-        }
-    });
+    let count = effort.of(PODS);
+    let took = containerd_burst(&engines, count);
     let name = format!("{count} containers without a network, containerd alone");
-    report.add(&Figure::once(format!("{name}: all run"), begun.elapsed()));
+    report.add(&Figure::once(format!("{name}: all run"), took));
     let all = containerd(&engines)?;
     together(&name, &all, load(&all, effort).await, report)
 }

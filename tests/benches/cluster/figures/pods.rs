@@ -63,7 +63,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let measured = measured.await;
     // Its pods end with it, whatever was measured.
     server.stop()?;
-    measured
+    measured.map(drop)
 }
 
 /// One container, no probe: Ready says that it runs.
@@ -153,14 +153,14 @@ async fn after_listen(
     Ok(())
 }
 
-/// Many pods in one transaction; each one's time, and the last one's.
+/// Many pods in one transaction; each one's time. Gives the last one's.
 pub async fn at_once(
     server: &Server,
     client: &Client,
     workload: Workload,
     pods: usize,
     report: &mut Report,
-) -> Result<()> {
+) -> Result<Duration> {
     let mut events = watch(client).await?;
     let created = Instant::now();
     let burst = (0..pods).map(|at| sleeper(&format!("burst-{at:04}"), workload));
@@ -175,11 +175,12 @@ pub async fn at_once(
         seen.len() == pods
     })
     .await?;
+    let took = created.elapsed();
     let name = format!(
         "{pods} pods in one transaction on one node, {workload}: each from create to seen Ready"
     );
     report.add(&Figure::times(name, times.clone()).latencies(times));
-    Ok(())
+    Ok(took)
 }
 
 async fn watch(client: &Client) -> Result<impl Events + use<>> {

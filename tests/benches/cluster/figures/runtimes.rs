@@ -1,4 +1,4 @@
-//! From creating a pod of an image to seeing it Ready on each runtime, beside `ctr run`.
+//! From creating a pod of an image to seeing it Ready on each runtime, beside `ctr run` and `docker run`.
 
 use super::pods::{self, Workload};
 use super::{Effort, objects};
@@ -20,6 +20,12 @@ const BURST: usize = 100;
 /// A pod of containerd may take this many times as long as `ctr run`.
 const AIM_FACTOR: f64 = 1.3;
 
+/// The same for a burst, beside the bare engine.
+const BURST_AIM_FACTOR: f64 = 1.2;
+
+/// Runs of an engine's client at once: enough to keep a small machine busy.
+const STARTERS: usize = 8;
+
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     crate::isolation::require_root()?;
     let engines = Engines::start(&root());
@@ -27,10 +33,18 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let place = directory.path();
     let archive = image_archive(place)?;
     let bare = ctr_run(&engines, &archive, effort);
+    let count = effort.of(BURST);
+    let of_containerd = ("ctr run", containerd_burst(&engines, count));
+    remove_bare(&engines, count);
+    let of_docker = ("docker run", docker_burst(&engines, &archive, count)?);
     let aims = [
-        ("process", Some(50.0)),
-        ("containerd", Some(bare.median() * AIM_FACTOR)),
-        ("docker", None),
+        ("process", Some(50.0), None),
+        (
+            "containerd",
+            Some(bare.median() * AIM_FACTOR),
+            Some(of_containerd),
+        ),
+        ("docker", None, Some(of_docker)),
     ];
     report.add(&Figure::times(
         "`ctr run --detach`, without a network",
@@ -41,7 +55,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let (mut rest, client) = (server.rest().await?, server.grpc()?);
     objects::namespace(&mut rest).await?;
     objects::quiet(&mut rest).await?;
-    for (runtime, aim) in aims {
+    for (runtime, aim, bare) in aims {
         server.pontoon(&format!("image load --runtime {runtime} hello.tar"))?;
         let workload = Workload {
             runtime,
@@ -50,11 +64,17 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         };
         let measured = async {
             pods::singly(&mut rest, &client, workload, effort, report).await?;
-            pods::at_once(&server, &client, workload, effort.of(BURST), report).await
+            pods::at_once(&server, &client, workload, count, report).await
         };
         let measured = measured.await;
         remove_pods(&server)?;
-        measured?;
+        let name = format!("{count} pods at once, {workload}: all Ready");
+        let mut figure = Figure::once(name, measured?);
+        if let Some((peer, took)) = bare {
+            let millis = took.as_secs_f64() * 1e3;
+            figure = figure.aim(millis * BURST_AIM_FACTOR).against(peer, millis);
+        }
+        report.add(&figure);
     }
     drop(agent);
     server.stop()
@@ -84,6 +104,55 @@ fn ctr_run(engines: &Engines, archive: &Path, effort: Effort) -> Samples {
         ctr("containers rm bare".to_owned());
     }
     times
+}
+
+/// The time that `work` takes for all numbers below `count`.
+fn at_once(count: usize, work: impl Fn(usize) -> String + Sync) -> Duration {
+    let (begun, work) = (Instant::now(), &work);
+    std::thread::scope(|scope| {
+        for first in 0..STARTERS {
+            scope.spawn(move || {
+                (first..count)
+                    .step_by(STARTERS)
+                    .for_each(|at| drop(work(at)))
+            });
+        }
+    });
+    begun.elapsed()
+}
+
+/// The time until so many containers of [`IMAGE`] run, without a network.
+pub fn containerd_burst(engines: &Engines, count: usize) -> Duration {
+    at_once(count, |at| {
+        let options = format!("--detach --null-io --cgroup /pontoon-bench-{at}");
+        engines.ctr(&format!(
+            "-n pontoon-bench run {options} {IMAGE} bare-{at} sleep 86400"
+        ))
+    })
+}
+
+fn remove_bare(engines: &Engines, count: usize) {
+    at_once(count, |at| {
+        engines.ctr(&format!("-n pontoon-bench tasks rm --force bare-{at}"));
+        engines.ctr(&format!("-n pontoon-bench containers rm bare-{at}"))
+    });
+}
+
+/// The same with Docker. The containers are gone afterwards.
+fn docker_burst(engines: &Engines, archive: &Path, count: usize) -> Result<Duration> {
+    // Debian 12's Docker reads no OCI layout.
+    let copy = archive.with_extension("docker");
+    let from = format!("oci-archive:{}", archive.display());
+    let to = format!("docker-archive:{}:{IMAGE}", copy.display());
+    pontoon_launcher::run(Command::new("skopeo").args(["copy", &from, &to]))?;
+    engines.docker(&format!("load --input {}", copy.display()));
+    let run = "run --detach --pull never --network none";
+    let took = at_once(count, |at| {
+        engines.docker(&format!("{run} --name bare-{at} {IMAGE} sleep 86400"))
+    });
+    at_once(count, |at| engines.docker(&format!("rm --force bare-{at}")));
+    engines.docker(&format!("rmi {IMAGE}"));
+    Ok(took)
 }
 
 /// A node with these runtimes.

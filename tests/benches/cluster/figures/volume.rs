@@ -1,5 +1,7 @@
 //! How fast a local volume takes writes, beside the disk that its image is on.
 
+mod databases;
+
 use super::Effort;
 use crate::report::{Figure, Report, number};
 use crate::samples::Samples;
@@ -12,7 +14,7 @@ use std::path::Path;
 use std::time::Instant;
 
 /// Of the disk's rate.
-const AIM: f64 = 0.9;
+const AIM: f64 = 0.8;
 
 const MANIFEST: &str = "
 apiVersion: v1
@@ -71,24 +73,27 @@ fn compare(server: &Server, effort: Effort, report: &mut Report) -> Result<()> {
         volume.metadata()?.dev() != place.metadata()?.dev(),
         "the volume is a plain directory"
     );
-    for load in &LOADS {
+    let mut both = |name: &str, rate: &dyn Fn(&Path) -> Result<f64>| {
         let (mut bare, mut own) = (Samples::default(), Samples::default());
         // In turns, so that a disk that changes its pace changes both.
         for _ in 0..effort.repetitions * 2 - 1 {
-            bare.add(load.rate(place, effort)?);
-            own.add(load.rate(volume, effort)?);
+            bare.add(rate(place)?);
+            own.add(rate(volume)?);
         }
-        let (name, peer) = (load.name, bare.median());
-        let share = number(own.median() / peer * 100.0);
+        let peer = bare.median();
+        let share = format!("{} % of the bare disk", number(own.median() / peer * 100.0));
         report.add(&Figure::rates(format!("bare disk: {name}"), bare));
-        let figure = Figure::rates(format!("volume: {name}"), own);
-        report.add(
-            &figure
-                .aim(peer * AIM)
-                .peer(format!("{share} % of the bare disk")),
-        );
+        let figure = Figure::rates(format!("volume: {name}"), own).aim(peer * AIM);
+        report.add(&figure.peer(share).against("a plain directory", peer));
+        anyhow::Ok(())
+    };
+    for load in &LOADS {
+        both(load.name, &|directory| load.rate(directory, effort))?;
     }
-    Ok(())
+    both("SQLite's commits", &|it| databases::sqlite(it, effort))?;
+    both("pgbench's transactions, 4 clients", &|it| {
+        databases::pgbench(it, effort)
+    })
 }
 
 impl Load {

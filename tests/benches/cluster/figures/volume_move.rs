@@ -1,11 +1,11 @@
 //! How long a pod stops when its volume moves. The volume has one large file to which the pod writes
-//! all the time, so both nodes must read all of it during the stop.
+//! all the time, so the source must read all of it during the stop.
 
 use crate::figures::Effort;
 use crate::report::{Figure, Report};
 use crate::samples::Samples;
 use anyhow::Result;
-use pontoon_tests::{Lan, eventually};
+use pontoon_tests::{Lan, eventually_within};
 use std::time::{Duration, Instant};
 
 /// It writes a page at a random place a hundred times a second, and notes the time of each.
@@ -41,9 +41,12 @@ spec:
     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: CAPACITYMi}}}
 ";
 
-pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
+/// Of the stop, for each GiB.
+const AIM_MILLISECONDS: f64 = 2_000.0;
+
+pub fn measure(gibibytes: u8, effort: Effort, report: &mut Report) -> Result<()> {
     crate::isolation::require_root()?;
-    let (lan, megabytes) = (Lan::of_nodes(), effort.of(1_024));
+    let (lan, megabytes) = (Lan::of_nodes(), effort.of(1_024 * usize::from(gibibytes)));
     let run = |words: &str| lan.servers.pontoon(1, words.split(' ')).ok();
     let file = lan.servers.directory().join("times");
     run("wait --for=condition=Ready nodes --all --timeout=60s");
@@ -56,7 +59,7 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     };
     let await_write = || {
         let before = times().len();
-        eventually("the pod writes", || {
+        eventually_within(Duration::from_mins(10), "the pod writes", || {
             (times().len() > before)
                 .then_some(())
                 .ok_or_else(String::new)
@@ -78,7 +81,7 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     }
     let name = |what| format!("move of a volume with {megabytes} MiB under writes: {what}");
     let stop = name("the longest time without a write");
-    report.add(&Figure::times(stop, stops).aim(5_000.0));
+    report.add(&Figure::times(stop, stops).aim(AIM_MILLISECONDS * f64::from(gibibytes)));
     report.add(&Figure::times(name("in all"), wholes));
     Ok(())
 }

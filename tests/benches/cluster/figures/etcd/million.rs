@@ -6,7 +6,7 @@ use crate::{
     figures::Effort,
     load,
     members::Members,
-    report::{Figure, Report, Unit, number},
+    report::{Figure, Report, Unit},
     usage::{resident, written_bytes},
 };
 use anyhow::{Context as _, Result};
@@ -31,8 +31,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     for (ours, theirs) in pontoon.iter().zip(&etcd) {
         let mut tell = |what: &str, unit: Unit, value: fn(&Totals) -> f64| {
             let name = format!("the first {} writes, one member: {what}", ours.writes);
-            let peer = format!("etcd {} {}", number(value(theirs)), unit.name());
-            report.add(&Figure::one(name, unit, value(ours)).peer(peer));
+            report.add(&Figure::one(name, unit, value(ours)).against("etcd", value(theirs)));
         };
         tell("rate", Unit::PerSecond, |it| it.rate);
         tell("bytes to the disk for each", Unit::Bytes, |it| {
