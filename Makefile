@@ -73,6 +73,10 @@ suite: rust needs-python ## Lists the other suites. NAME=backups runs one, and A
 test-all: rust needs-python ## Runs all suites, which takes a day. It goes on where it was interrupted
 	@$(SUITES) all
 
+.PHONY: qualify
+qualify: rust needs-python ## Takes a release through the campaigns, and writes the manual's results.
+	@PYTHONPATH=tests/suites python3 -B tests/qualify/qualify.py
+
 .PHONY: bench
 bench: ## Measures speed and memory beside the peers. BENCH="writes --quick" measures a part
 	$(MAKE) $(if $(filter-out crates mirror,$(BENCH_GROUPS)),bench-pontoon) $(addprefix bench-,$(filter crates mirror,$(BENCH_GROUPS)))
@@ -99,8 +103,8 @@ verify: lint deny test released-api ## Checks lints, licences, `make test`, the 
 # `make help` does not show the rest.
 
 # Add new Python files here. Tests need no types.
-LINTED_PYTHON := docs/build_site.py examples/grpc tests/benches/layers tests/console/acting.py tests/console/levels.py tests/console/reading.py chaos/campaign/year tests/compat tests/compose/differential tests/compose/applications tests/differences tests/testdata/backups tests/testdata/broken_watch.py tests/failover tests/operators tests/suites tests/manual
-TYPED_PYTHON := docs/build_site.py examples/grpc tests/benches/layers tests/compat/signatures.py tests/compat/released.py tests/compat/record.py tests/compat/rustdoc_json.py tests/compose/differential tests/compose/applications tests/differences tests/failover tests/operators tests/suites tests/manual
+LINTED_PYTHON := docs/build_site.py examples/grpc tests/benches/layers tests/console/acting.py tests/console/levels.py tests/console/reading.py chaos/campaign/year tests/compat tests/compose/differential tests/compose/applications tests/differences tests/testdata/backups tests/testdata/broken_watch.py tests/failover tests/operators tests/suites tests/manual tests/qualify
+TYPED_PYTHON := docs/build_site.py examples/grpc tests/benches/layers tests/compat/signatures.py tests/compat/released.py tests/compat/record.py tests/compat/rustdoc_json.py tests/compose/differential tests/compose/applications tests/differences tests/failover tests/operators tests/suites tests/manual tests/qualify
 CLIPPY := clippy --workspace --all-targets -- -D warnings
 
 # Checks format, lints and types, and changes nothing.

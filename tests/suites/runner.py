@@ -208,6 +208,7 @@ class Runner:
         return all([
             call(*self.cargo, "test", "--workspace", *others, "--profile", self.profile, "--doc", "--quiet"),
             call(sys.executable, "-B", "-m", "unittest", "discover", "--buffer", "--start-directory", "tests/suites"),
+            call("env", "PYTHONPATH=tests/suites", sys.executable, "-B", "-m", "unittest", "discover", "-bs", "tests/qualify"),
         ])
 
 
