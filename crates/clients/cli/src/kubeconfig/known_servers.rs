@@ -46,11 +46,8 @@ impl KnownServers {
         if fs::read_to_string(&self.0).is_ok_and(|old| old == text) {
             return Ok(());
         }
-        let directory = self.0.with_file_name("");
-        fs::create_dir_all(&directory)?;
-        let file = tempfile::NamedTempFile::new_in(directory)?;
-        fs::write(&file, text)?;
-        Ok(file.persist(&self.0).map(drop)?)
+        fs::create_dir_all(self.0.with_file_name(""))?;
+        pontoon_files::replace_shared(&self.0, text.as_bytes(), pontoon_files::PRIVATE)
     }
 }
 

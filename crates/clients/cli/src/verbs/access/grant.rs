@@ -14,7 +14,6 @@ use pontoon_identity::{
 };
 use pontoon_operations::internal::Session;
 use serde_json::json;
-use std::io::Write as _;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -283,13 +282,8 @@ async fn authority(session: &Session) -> Result<String, CliError> {
 
 /// Only the owner can read it, from its first byte on.
 fn write_private(path: &Path, text: &str) -> Result<(), CliError> {
-    let write = || {
-        let directory = path.parent().filter(|it| !it.as_os_str().is_empty());
-        let mut file = tempfile::NamedTempFile::new_in(directory.unwrap_or(Path::new(".")))?;
-        file.write_all(text.as_bytes())?;
-        Ok(file.persist(path).map(drop)?)
-    };
-    write().map_err(CliError::file(path))
+    pontoon_files::replace_shared(path, text.as_bytes(), pontoon_files::PRIVATE)
+        .map_err(CliError::file(path))
 }
 
 fn user_name(text: &str) -> Result<String, &'static str> {
