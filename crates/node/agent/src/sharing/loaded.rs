@@ -26,7 +26,11 @@ impl Sharing {
         for store in self.stores() {
             let mut pause = IMAGE_REPAIR_PERIOD;
             while let Err(error) = store.migrate().await {
-                tracing::warn!(%error, "images that an earlier release loaded are only in the engine, whose prune would delete them");
+                let message = format!(
+                    "images that an earlier release loaded are only in the engine, whose prune would delete them: {error}"
+                );
+                tracing::warn!("{message}");
+                (self.cluster.reporter).node_warning("ImageCopyFailed", message);
                 sleep(pause).await;
                 pause = (pause * 2).min(IMAGE_RETRY_MAX);
             }
