@@ -30,6 +30,7 @@ use tracing::Instrument as _;
 
 mod resize;
 mod step_span;
+mod stored_status;
 
 /// What a pod's task is told.
 #[derive(Debug)]
@@ -120,20 +121,6 @@ async fn hurried(mut hurry: watch::Receiver<bool>) {
     if hurry.wait_for(|hurry| *hurry).await.is_err() {
         std::future::pending().await
     }
-}
-
-/// Whether a stored status says what the node's own does. Others write parts of it too.
-fn tells(stored: &PodStatus, own: &PodStatus) -> bool {
-    let conditions = |status: &PodStatus| status.conditions.clone().unwrap_or_default();
-    let stored_conditions = conditions(stored);
-    stored.phase == own.phase
-        && stored.pod_ip == own.pod_ip
-        && stored.container_statuses == own.container_statuses
-        && stored.init_container_statuses == own.init_container_statuses
-        && stored.ephemeral_container_statuses == own.ephemeral_container_statuses
-        && conditions(own)
-            .iter()
-            .all(|condition| stored_conditions.contains(condition))
 }
 
 /// Kubelet's word for the list that has a container.
@@ -368,7 +355,7 @@ impl PodTask {
     fn tell_again(&self, stored: Option<&PodStatus>) {
         let pod = &self.driver.view.pod;
         if let Some(own) = self.machine.reported()
-            && !stored.is_some_and(|stored| tells(stored, own))
+            && !stored.is_some_and(|stored| stored_status::tells(stored, own))
             && !self.node.cluster.reporter.waits(&pod.uid)
         {
             let reporter = &self.node.cluster.reporter;
