@@ -2,6 +2,7 @@
 
 use crate::claims::{self, Subject};
 use crate::error::{readable, stored};
+use crate::host_paths::index::Reader;
 use crate::limits::{GROUP_RECORD_BYTES, GROUP_VOLUMES};
 use crate::records::{self, Outcome, Series, VolumeCopy};
 use k8s_openapi::api::core::v1::Pod;
@@ -78,8 +79,8 @@ fn links(view: &View, subjects: &[Subject]) -> Vec<Vec<usize>> {
         found.copied().collect()
     };
     let (mut present, mut former) = (Vec::new(), Vec::new());
-    let pods = view.of::<Pod>().list(None);
-    for (paths, has_ended) in pods.filter_map(|it| series_of(view, it)) {
+    let (pods, mut reader) = (view.of::<Pod>().list(None), Reader::default());
+    for (paths, has_ended) in pods.filter_map(|it| series_of(view, it, &mut reader)) {
         match has_ended {
             true => former.push(positions(&paths)),
             false => present.push(positions(&paths)),
@@ -100,13 +101,15 @@ fn links(view: &View, subjects: &[Subject]) -> Vec<Vec<usize>> {
 }
 
 /// The series that a pod may write to, and whether it has ended.
-fn series_of(view: &View, pod: Stored<'_, Pod>) -> Option<(Vec<String>, bool)> {
+fn series_of<'a>(
+    view: &View,
+    pod: Stored<'a, Pod>,
+    reader: &mut Reader<'a>,
+) -> Option<(Vec<String>, bool)> {
     let summary = readable(pod.summary::<PodSummary>())?;
     let namespace = &pod.key().namespace;
     let paths = summary.claims.iter().map(|it| format!("{namespace}/{it}"));
-    let paths: Vec<String> = paths
-        .chain(crate::host_paths::index::series_of(view, pod))
-        .collect();
+    let paths: Vec<String> = paths.chain(reader.series_of(view, pod)).collect();
     (!paths.is_empty()).then(|| (paths, summary.is_terminal()))
 }
 
@@ -121,10 +124,8 @@ fn fits(view: &View, members: &[Subject]) -> bool {
 pub(crate) fn outsider(view: &View, node: &str, members: &[&str]) -> Option<String> {
     let is_member = |path: &String| members.contains(&path.as_str());
     let is_here = |path: &str| claims::find(view, path).is_some_and(|it| it.node() == Some(node));
-    let pods = view
-        .of::<Pod>()
-        .on_node(node)
-        .filter_map(|it| series_of(view, it));
+    let (pods, mut reader) = (view.of::<Pod>().on_node(node), Reader::default());
+    let pods = pods.filter_map(|it| series_of(view, it, &mut reader));
     pods.filter(|(paths, has_ended)| !has_ended && paths.iter().any(is_member))
         .flat_map(|(paths, _)| paths)
         .find(|path| !is_member(path) && is_here(path))

@@ -29,6 +29,8 @@ const RESOURCES: [&str; 5] = [
 /// The volumes of a pod or a template that hold data, other than its lasting PVCs.
 #[derive(Default)]
 struct DataVolumes {
+    /// If not, no pod with the same spec has any.
+    is_possible: bool,
     host_paths: Box<[HostMount]>,
     /// In words.
     others: Box<[String]>,
@@ -70,6 +72,7 @@ impl Summary for DataVolumes {
         let pod = template(&object.value()?).unwrap_or_default().1;
         let volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
         Ok(Self {
+            is_possible: true,
             host_paths: host_paths::of(&pod).collect(),
             others: volumes.filter_map(|it| other_data(&pod, it)).collect(),
         })
@@ -81,6 +84,36 @@ impl DataVolumes {
         let all = self.host_paths.iter();
         all.filter(|it| it.coverage == Coverage::Included)
             .map(|it| it.path.as_str())
+    }
+}
+
+/// A packed pod keeps only its [`PodSummary`], and is unpacked for each other summary. So this
+/// remembers the specs that have no data volumes.
+#[derive(Default)]
+pub(crate) struct Reader<'a>(BTreeSet<(&'a str, u64)>);
+
+impl<'a> Reader<'a> {
+    /// `None` if it has none.
+    fn volumes(&mut self, pod: Stored<'a, Pod>) -> Option<Arc<DataVolumes>> {
+        let summary = readable(pod.summary::<PodSummary>());
+        let spec = summary.map(|it| (&*pod.key().namespace, it.template));
+        if spec.is_some_and(|it| self.0.contains(&it)) {
+            return None;
+        }
+        let volumes = readable(pod.summary::<DataVolumes>())?;
+        self.0.extend(spec.filter(|_| !volumes.is_possible));
+        (volumes.host_paths.len() + volumes.others.len() > 0).then_some(volumes)
+    }
+
+    /// The series of the host paths that a pod includes or writes to.
+    pub(crate) fn series_of(&mut self, view: &View, pod: Stored<'a, Pod>) -> Vec<String> {
+        let (Some(volumes), Some(node)) = (self.volumes(pod), pod.meta().node.as_deref()) else {
+            return Vec::new();
+        };
+        let used = (volumes.host_paths.iter())
+            .filter(|it| it.is_writable || it.coverage == Coverage::Included);
+        used.flat_map(|it| Index::of(view).covering(&pod.key().namespace, node, &it.path))
+            .collect()
     }
 }
 
@@ -96,10 +129,9 @@ impl Index {
                 index.add_demand(&object.key.namespace, &volumes, Demand::Template);
             }
         }
+        let mut reader = Reader::default();
         for pod in view.of::<Pod>().list(None) {
-            let volumes = readable(pod.summary::<DataVolumes>());
-            let Some(volumes) = volumes.filter(|it| it.host_paths.len() + it.others.len() > 0)
-            else {
+            let Some(volumes) = reader.volumes(pod) else {
                 continue;
             };
             let (namespace, workload) = (&*pod.key().namespace, workload(view, pod));
@@ -178,18 +210,6 @@ impl Index {
         let names = paths.map(|it| series_name(namespace, node, it));
         names.filter(|it| self.mounted.contains_key(it)).collect()
     }
-}
-
-/// The series of the host paths that a pod includes or writes to.
-pub(crate) fn series_of(view: &View, pod: Stored<'_, Pod>) -> Vec<String> {
-    let volumes = readable(pod.summary::<DataVolumes>());
-    let (Some(volumes), Some(node)) = (volumes, pod.meta().node.as_deref()) else {
-        return Vec::new();
-    };
-    let used = (volumes.host_paths.iter())
-        .filter(|it| it.is_writable || it.coverage == Coverage::Included);
-    used.flat_map(|it| Index::of(view).covering(&pod.key().namespace, node, &it.path))
-        .collect()
 }
 
 /// A pod, or the template of a workload, with its JSON pointer.
