@@ -20,8 +20,8 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::limits::{
-    CONFLICT_ATTEMPTS, FRAME_BYTES, LOAD_WAIT, OLDEST_API, PULSE_WAIT, READY_WAIT, RETRY_PAUSE,
-    STEP_WAIT,
+    CONFLICT_ATTEMPTS, FRAME_BYTES, LOAD_WAIT, NETWORK_HOOK_API, OLDEST_API, PULSE_WAIT,
+    READY_WAIT, RETRY_PAUSE, STEP_WAIT,
 };
 
 /// The bit of `CAP_SYS_RESOURCE` (capabilities(7)).
@@ -49,6 +49,8 @@ pub(crate) struct Facts {
     pub version: String,
     /// Whether it may give a process an `oom_score_adj` below 0.
     pub may_protect: bool,
+    /// Whether it runs its own program again for each new network namespace.
+    pub has_network_hook: bool,
 }
 
 /// Whether a removal ends a container that runs.
@@ -146,6 +148,7 @@ impl Daemon {
             *health = Ok(Facts {
                 version,
                 may_protect,
+                has_network_hook: api <= Some(NETWORK_HOOK_API),
             })
         });
         Ok(())

@@ -5,6 +5,10 @@ use std::time::Duration;
 /// The oldest version of Docker's API that is used: that of Docker 20.10.
 pub const OLDEST_API: (u32, u32) = (1, 41);
 
+/// The API of Docker 26. Up to it, `NetworkDisabled` spares a container the hook `libnetwork-setkey`.
+/// Docker 28 has no such hook, and would leave out /etc/hostname.
+pub(crate) const NETWORK_HOOK_API: (u32, u32) = (1, 45);
+
 /// How long a call waits for a Docker that is away. A quick restart of the daemon goes unnoticed.
 pub const READY_WAIT: Duration = Duration::from_secs(4);
 
