@@ -7,7 +7,6 @@ import os
 import random
 import re
 import shlex
-import signal
 import subprocess
 import sys
 import time
@@ -18,7 +17,7 @@ from pathlib import Path
 import tables
 from catalogue import Catalogue, UsageError
 from outcome import Figure, Record, Subject
-from runner import Terminated, make, need_root, running
+from runner import make, need_root, raise_on_sigterm, running
 from schedule import git, lack
 from steps import BENCHMARKS, HEADLINES, NoEvidenceError, Step, plan
 
@@ -129,14 +128,9 @@ def qualify(given: argparse.Namespace) -> bool:
     return True
 
 
-def terminate(*_: object) -> None:
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    raise Terminated
-
-
 def main() -> int:
     given = parse()
-    signal.signal(signal.SIGTERM, terminate)
+    raise_on_sigterm()
     try:
         return 0 if qualify(given) else 1
     except (UsageError, NoEvidenceError, subprocess.CalledProcessError, OSError) as error:

@@ -3,7 +3,6 @@
 import argparse
 import os
 import shlex
-import signal
 import subprocess
 import sys
 import time
@@ -12,7 +11,7 @@ from functools import partial
 from pathlib import Path
 
 from catalogue import CORE, SHORT, Catalogue, Suite, UsageError
-from runner import Runner, Terminated, call, need_root
+from runner import Runner, call, need_root, raise_on_sigterm
 from schedule import Progress, changed_files, git, in_turn, lack, obstacle, source_state
 from times import Times
 
@@ -179,19 +178,13 @@ def dispatch(given: argparse.Namespace, times: Times) -> bool:
     return True
 
 
-def terminate(*_: object) -> None:
-    # make repeats a signal that its whole process group got.
-    signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    raise Terminated
-
-
 def main() -> int:
     given = parse()
     # Whoever names the file, as `.ci/run` does, also prints it.
     outer = os.environ.pop("PONTOON_TIMES", None)
     times = Times(Path(outer or TARGET / f"times-{os.getpid()}.jsonl"))
     times.path.parent.mkdir(parents=True, exist_ok=True)
-    signal.signal(signal.SIGTERM, terminate)
+    raise_on_sigterm()
     try:
         return 0 if dispatch(given, times) else 1
     except subprocess.CalledProcessError as error:

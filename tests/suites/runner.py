@@ -3,6 +3,7 @@
 import json
 import os
 import shlex
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -22,6 +23,15 @@ SWEEP = (sys.executable, "-B", "tests/suites/sweep.py")
 
 class Terminated(KeyboardInterrupt):
     """SIGTERM has come. Unlike Ctrl-C, it has not reached our children."""
+
+
+def raise_on_sigterm() -> None:
+    def terminate(*_: object) -> None:
+        # make repeats a signal that its whole process group got.
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)
+        raise Terminated
+
+    signal.signal(signal.SIGTERM, terminate)
 
 
 @dataclass(frozen=True)

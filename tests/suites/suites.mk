@@ -116,7 +116,7 @@ sim: needs-build
 
 .PHONY: seeded-bugs
 seeded-bugs: needs-build
-	$(CARGO) test --profile sim -p pontoon-sim --features seeded-bugs --test seeded_bugs
+	$(CARGO) test --profile sim -p pontoon-sim --features seeded-bugs --test seeded_bugs -- --nocapture
 
 # libFuzzer on stable Rust: the flags count coverage, and --target keeps them from build scripts. The
 # targets get the versions of the workspace's lock file.
