@@ -219,8 +219,7 @@ $(OLD)/pontoon-%:
 
 .PHONY: test-install
 test-install: needs-fresh-machine $(if $(DIST),,release) guest $(TARGET)/fresh/disk $(TARGET)/fresh-13/disk
-	tests/install/run.sh $(TARGET)/guest/qemu $(TARGET)/fresh $(or $(DIST),$(TARGET)/dist)
-	tests/install/run.sh $(TARGET)/guest/qemu $(TARGET)/fresh-13 $(or $(DIST),$(TARGET)/dist)
+	printf '%s\n' fresh fresh-13 | xargs -P 2 -I MACHINE tests/install/run.sh $(TARGET)/guest/qemu $(TARGET)/MACHINE $(or $(DIST),$(TARGET)/dist)
 
 .PHONY: test-failover
 test-failover: needs-build needs-node needs-python images guest $(TARGET)/fresh/disk $(TESTED)
