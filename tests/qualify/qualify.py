@@ -10,7 +10,8 @@ import shlex
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
 
@@ -19,7 +20,7 @@ from catalogue import Catalogue, UsageError
 from outcome import Figure, Record, Subject
 from runner import make, need_root, raise_on_sigterm, running
 from schedule import git, lack
-from steps import BENCHMARKS, HEADLINES, NoEvidenceError, Step, plan
+from steps import BENCHMARKS, BUILDS, HEADLINES, NoEvidenceError, Step, plan
 
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or "target").resolve()
 HOME = TARGET / "qualify"
@@ -50,14 +51,21 @@ def release() -> Path:
     return HOME / "package/usr/bin/pontoon"
 
 
-def logged(name: str, *words: str) -> str:
-    """The output of a command of make that has succeeded."""
-    log, command = HOME / f"{name}.log", ["make", "--no-print-directory", *words]
+@contextmanager
+def making(name: str, *words: str, prefix: tuple[str, ...] = ()) -> Iterator[subprocess.Popen[bytes]]:
+    """Runs make with a log of this name."""
+    log, command = HOME / f"{name}.log", [*prefix, "make", "--no-print-directory", *words]
     print(f"{name}: {shlex.join(['make', *words])} > {log}", flush=True)
     with running(["sh", "-c", 'exec "$@" >"$0" 2>&1 </dev/null', str(log), *command]) as child:
+        yield child
+
+
+def logged(name: str, *words: str) -> str:
+    """The output of a command of make that has succeeded."""
+    with making(name, *words) as child:
         if child.wait() != 0:
             raise NoEvidenceError(f"make exited with {child.returncode}")
-    return log.read_text(errors="replace")
+    return (HOME / f"{name}.log").read_text(errors="replace")
 
 
 def run_suite(step: Step) -> str:
@@ -68,7 +76,7 @@ def run_suite(step: Step) -> str:
 
 def run_benchmarks(record: Record) -> str:
     file = HOME / "figures.json"
-    logged(BENCHMARKS, "bench", f"BENCH={HEADLINES} --json={file}")
+    logged(BENCHMARKS, "bench", f"BENCH={HEADLINES} --json={file}", "PONTOON_BENCH_NODES=5000")
     record.figures = [Figure(**figure) for figure in json.loads(file.read_text())]
     tables.figure_tables(record.figures)
     return f"{len(record.figures)} figures"
@@ -87,6 +95,28 @@ def run_missing(work: dict[str, Callable[[], str]], record: Record, file: Path) 
             record.minutes[name] = (time.monotonic() - began) / 60
             record.save(file)
         print(f"{name}: passed in {record.minutes[name]:.0f} minutes: {record.evidence[name]}", flush=True)
+
+
+def stages(missing: list[str]) -> Iterator[tuple[list[str], str | None]]:
+    """Divides the steps before each that needs a new build. Gives each part, and the target to make beside it."""
+    for target, users in BUILDS.items():
+        if places := [place for place, name in enumerate(missing) if name in users]:
+            yield missing[: places[0]], target
+            missing = missing[places[0] :]
+    yield missing, None
+
+
+def run_stages(work: dict[str, Callable[[], str]], record: Record, file: Path) -> None:
+    run_missing({name: run for name, run in work.items() if name in record.evidence}, record, file)
+    for names, target in stages([name for name in work if name not in record.evidence]):
+        # If the build fails, the steps that need it try again and report the error.
+        with making(target, target, prefix=("chrt", "--idle", "0")) if target else nullcontext():
+            run_missing({name: work[name] for name in names}, record, file)
+            ended = time.monotonic()
+        if target:
+            record.minutes[target] = (time.monotonic() - ended) / 60
+            record.save(file)
+            print(f"{target}: ended {record.minutes[target]:.0f} minutes after these steps", flush=True)
 
 
 def parse() -> argparse.Namespace:
@@ -116,7 +146,8 @@ def qualify(given: argparse.Namespace) -> bool:
     work: dict[str, Callable[[], str]] = {step.name: partial(run_suite, step) for step in steps}
     work[BENCHMARKS] = partial(run_benchmarks, record)
     chosen = {name: run for name, run in work.items() if not given.steps or name in given.steps}
-    run_missing(chosen, record, file)
+    logged("packages", "qualify-packages")
+    run_stages(chosen, record, file)
     if commit() != tested:
         file.unlink()
         raise UsageError("The code has changed during the run, so no step counts.")

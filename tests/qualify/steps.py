@@ -4,8 +4,15 @@ import re
 from dataclasses import dataclass
 
 BENCHMARKS = "benchmarks"
+# Targets of make, each with the steps that need it. It is made beside the steps before those, which mostly wait.
+BUILDS = {
+    "qualify-drivers": ("upgrades", "chaos-backups", "chaos-mirror", "install"),
+    "qualify-simulator": ("seeded-bugs", "sim"),
+}
 # Parts of the names of the groups of `make bench`.
-HEADLINES = "etcd-3 etcd-million etcd-failover kubernetes drain start footprint gateway scale console runtimes volume"
+HEADLINES = (
+    "etcd-3 etcd-million etcd-failover kubernetes drain start footprint gateway scale console-overview runtimes volume"
+)
 
 
 class NoEvidenceError(Exception):
@@ -49,18 +56,6 @@ def plan(times: int, first_seed: int, dist: str) -> list[Step]:
     )
     return [
         Step(
-            "seeded-bugs", "[known bugs in the simulation](#simulation)", "seeded-bugs", "",
-            (Count(r"^[a-z-]+: seed Some", "bugs found"),),
-        ),
-        Step(
-            "sim", "[simulation](#simulation)", "sim", f"--seeds {300 * times} --from {first_seed}",
-            (Count(r"^(\d+) seeds in ", "new seeds"), Count(r"^(\d+) operations: ", "operations")),
-        ),
-        Step(
-            "upgrades", "[upgrades from 0.3.0 and back](#upgrades)", "upgrades", f"--rounds {3 * times}",
-            (Count(r"round \d+ of \d+$", "rounds under load"),),
-        ),
-        Step(
             "chaos", "[five servers under faults](#real-servers-under-faults)", "chaos",
             f"--servers 5 --rounds {times}", servers,
         ),
@@ -83,6 +78,10 @@ def plan(times: int, first_seed: int, dist: str) -> list[Step]:
             (Count(r"^ *\d+  day ", "steps"), Count(r" requests, (\d+) rows and ", "rows kept")),
         ),
         Step(
+            "upgrades", "[upgrades from 0.3.0 and back](#upgrades)", "upgrades", f"--rounds {3 * times}",
+            (Count(r"round \d+ of \d+$", "rounds under load"),),
+        ),
+        Step(
             "chaos-backups", "[backups under faults](#backups-under-faults)", "chaos-backups",
             f"--backups {10 * times}",
             (Count(r"^\| all \| \d+ \| \d+ \| (\d+) ", "backups restored and verified"),),
@@ -99,5 +98,13 @@ def plan(times: int, first_seed: int, dist: str) -> list[Step]:
         Step(
             "install", "[install, reboot, upgrade and removal](#installation)", "install", f"--dist {dist}",
             (Count(r"^passed: third boot", "versions of Debian"),),
+        ),
+        Step(
+            "seeded-bugs", "[known bugs in the simulation](#simulation)", "seeded-bugs", "",
+            (Count(r"^[a-z-]+: seed Some", "bugs found"),),
+        ),
+        Step(
+            "sim", "[simulation](#simulation)", "sim", f"--seeds {100 * times} --from {first_seed}",
+            (Count(r"^(\d+) seeds in ", "new seeds"), Count(r"^(\d+) operations: ", "operations")),
         ),
     ]

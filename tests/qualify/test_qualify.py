@@ -7,7 +7,7 @@ from pathlib import Path
 import tables
 from catalogue import Catalogue
 from outcome import Figure, Record, Subject
-from qualify import run_missing
+from qualify import run_missing, stages
 from steps import Count, NoEvidenceError, plan
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -32,6 +32,16 @@ class Qualify(unittest.TestCase):
         for step in steps:
             suite = suites[step.suite]
             self.assertTrue(suite.takes_words() or not suite.split(step.arguments.split())[1], step.name)
+
+    def test_a_build_runs_beside_the_steps_before_those_that_need_it(self):
+        names = [step.name for step in plan(1, 7, "dist")] + ["benchmarks"]
+        parts = list(stages(names))
+        self.assertEqual([name for part, _ in parts for name in part], names)
+        self.assertEqual(
+            [(part[0], target) for part, target in parts],
+            [("chaos", "qualify-drivers"), ("upgrades", "qualify-simulator"), ("seeded-bugs", None)],
+        )
+        self.assertEqual(list(stages(["chaos", "sim"])), [(["chaos"], "qualify-simulator"), (["sim"], None)])
 
     def test_a_step_that_did_nothing_has_not_passed(self):
         count = Count(r"^(\d+) faults", "faults")

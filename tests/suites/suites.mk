@@ -4,6 +4,8 @@ SWEEP := python3 -B tests/suites/sweep.py
 RUN_TESTS = PONTOON_VENV=$(abspath $(VENV)) $(SWEEP) $(NEXTEST) nextest run --workspace --cargo-profile $(PROFILE)
 CARGO_TEST = $(SWEEP) $(CARGO) test --workspace --profile $(PROFILE)
 DEBUG_PROGRAM = $(or $(PONTOON_BIN),$(PROGRAMS)/pontoon)
+# Cargo builds the program for `command_line`, its own test.
+STORIES = --test stories $(if $(PONTOON_BIN),,--test command_line)
 # The newest release.
 RELEASE := 57797c8
 # Drills that fill both cores for minutes. Each is also in the suite of its subject.
@@ -11,6 +13,7 @@ LONG := binary(stories) & test(/(backup_campaign|maintenance)::|sixty_readers|ki
 UML := $(TARGET)/uml
 # User-mode Linux 6.1 keeps 2,696 bytes of FPU state (arch/x86/um/user-offsets.c). A host with more refuses them.
 HAS_AMX = $(shell grep -s -m1 -o amx_tile /proc/cpuinfo)
+BUILD_MIRROR = $(CARGO) build $(FEATURES) -p pontoon-chaos-mirror --profile $(PROFILE) --bin chaos-mirror
 # A run appends its name to the directory of logs. SLOWDOWN=3 suits a busy machine.
 CHAOS_MIRROR = $(PROGRAMS)/chaos-mirror --kernel $(UML) --slowdown $(or $(SLOWDOWN),1) --out $(TARGET)/chaos/mirror
 SHORT_MIRROR := --seed 1 --kinds power-all-then-secondary,stale-primary,fail-flushes-secondary,kill-mirror-primary,switchover,resync-copying,bad-sector-primary,short-outage
@@ -19,10 +22,9 @@ SHORT_MIRROR := --seed 1 --kinds power-all-then-secondary,stale-primary,fail-flu
 test-long:
 	$(MAKE) test TESTS="-E '$(LONG)'"
 
-# Cargo builds the program for `command_line`, its own test.
 .PHONY: stories
 stories: needs-stories clients $(NEXTEST)
-	$(RUN_TESTS) --test-threads $(SLOTS) --test stories --test command_line $(TESTS)
+	$(RUN_TESTS) --test-threads $(SLOTS) $(STORIES) $(TESTS)
 
 .PHONY: image-sharing
 image-sharing:
@@ -110,13 +112,15 @@ compat: needs-build needs-python $(SEMVER)
 	CARGO="$(CARGO)" python3 -B tests/compat/check.py $(SEMVER) $(or $(RELEASED),$(RELEASE)) $(TARGET)
 
 # The known faults are built in, but none is active. So `make seeded-bugs` needs no build of its own.
+SIMULATOR := --profile sim -p pontoon-sim --features seeded-bugs
+
 .PHONY: sim
 sim: needs-build
-	$(CARGO) run --profile sim -p pontoon-sim --features seeded-bugs -- --seeds $(or $(SEEDS),1000) --keep-going $(SIM)
+	$(CARGO) run $(SIMULATOR) -- --seeds $(or $(SEEDS),1000) --keep-going $(SIM)
 
 .PHONY: seeded-bugs
 seeded-bugs: needs-build
-	$(CARGO) test --profile sim -p pontoon-sim --features seeded-bugs --test seeded_bugs -- --nocapture
+	$(CARGO) test $(SIMULATOR) --test seeded_bugs -- --nocapture
 
 # libFuzzer on stable Rust: the flags count coverage, and --target keeps them from build scripts. The
 # targets get the versions of the workspace's lock file.
@@ -161,7 +165,7 @@ chaos-nodes: needs-build needs-chaos $(TESTED)
 .PHONY: chaos-backups
 chaos-backups: needs-build needs-cluster needs-databases
 	PONTOON_SEED=$(SEED) PONTOON_FREEZE=$(FREEZE) PONTOON_BACKUPS=$(or $(BACKUPS),$(if $(filter no,$(FREEZE)),10,100)) \
-	  $(CARGO_TEST) --test stories --test command_line backup_campaign:: -- --nocapture
+	  $(CARGO_TEST) $(STORIES) backup_campaign:: -- --nocapture
 
 .PHONY: chaos-year
 chaos-year: needs-build needs-cluster needs-registry $(TESTED)
@@ -171,7 +175,7 @@ chaos-year: needs-build needs-cluster needs-registry $(TESTED)
 
 .PHONY: chaos-mirror
 chaos-mirror: needs-compiler needs-node needs-guest $(UML)/linux
-	$(CARGO) build $(FEATURES) -p pontoon-chaos-mirror --profile $(PROFILE) --bin chaos-mirror
+	$(BUILD_MIRROR)
 	$(CHAOS_MIRROR)/faults $(or $(CHAOS),--faults 300)
 	for data in 200 2000; do $(CHAOS_MIRROR)/data-$$data --seed 1 --data $$data --faults 6 || exit; done
 	$(CHAOS_MIRROR)/frozen-clock --frozen-clock --faults 4
@@ -180,7 +184,7 @@ chaos-mirror: needs-compiler needs-node needs-guest $(UML)/linux
 .PHONY: chaos-mirror-short
 chaos-mirror-short: SLOWDOWN ?= 2
 chaos-mirror-short: needs-compiler needs-node needs-guest $(UML)/linux
-	$(CARGO) build $(FEATURES) -p pontoon-chaos-mirror --profile $(PROFILE) --bin chaos-mirror
+	$(BUILD_MIRROR)
 	$(if $(HAS_AMX),$(error This suite needs a CPU without AMX, which user-mode Linux 6.1 does not support))
 	$(CHAOS_MIRROR)/short $(SHORT_MIRROR)
 
@@ -209,7 +213,7 @@ OLD_PROGRAM = $(abspath $(or $(BUILT_OLD),$(OLD)/pontoon-$(FROM_COMMIT)))
 upgrades: needs-build needs-cluster venv
 	$(MAKE) $(OLD_PROGRAM)
 	PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$(OLD_PROGRAM) PONTOON_ROUNDS=$(or $(ROUNDS),20) \
-	  $(CARGO_TEST) --test stories --test command_line upgrades:: -- --nocapture
+	  $(CARGO_TEST) $(STORIES) upgrades:: -- --nocapture
 
 $(OLD)/pontoon-%:
 	rm -rf $(OLD)/source && mkdir -p $(OLD)/source
@@ -220,6 +224,18 @@ $(OLD)/pontoon-%:
 .PHONY: test-install
 test-install: needs-fresh-machine $(if $(DIST),,release) guest $(TARGET)/fresh/disk $(TARGET)/fresh-13/disk
 	printf '%s\n' fresh fresh-13 | xargs -P 2 -I MACHINE tests/install/run.sh $(TARGET)/guest/qemu $(TARGET)/MACHINE $(or $(DIST),$(TARGET)/dist)
+
+# `make qualify` makes the first of these at once, and each of the others beside campaigns that do not need it.
+.PHONY: qualify-packages qualify-drivers qualify-simulator
+qualify-packages: $(addprefix needs-,build chaos cluster registry databases node fresh-machine bench) venv
+	$(DRIVER) chaos --bin chaos-nodes --bin chaos-year --bin bench-cluster
+
+qualify-drivers: $(UML)/linux guest $(TARGET)/fresh/disk $(TARGET)/fresh-13/disk
+	$(CARGO) test --workspace --profile $(PROFILE) $(STORIES) --no-run
+	$(BUILD_MIRROR)
+
+qualify-simulator:
+	$(CARGO) test $(SIMULATOR) --test seeded_bugs --no-run
 
 .PHONY: test-failover
 test-failover: needs-build needs-node needs-python images guest $(TARGET)/fresh/disk $(TESTED)

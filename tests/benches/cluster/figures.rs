@@ -143,6 +143,7 @@ const ALL: &[(&str, Group)] = &[
 /// Groups that run only when a filter is their whole name. So does `load-NAME` for each profiled scenario.
 const ON_REQUEST: &[(&str, Group)] = &[
     ("churn", |run| run.block_on(rollout::churn)),
+    ("console-overview", |run| run.block_on(console::overview)),
     ("large-move", |run| {
         volume_move::measure(10, run.effort, run.report)
     }),

@@ -38,13 +38,26 @@ const PAGES: [(&str, &str); 14] = [
 /// Of a node, which has room for 110.
 const PODS_OF_NODE: usize = 100;
 
-pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    Box::pin(idle(effort, report)).await?;
+/// Only the cold overview.
+pub async fn overview(effort: Effort, report: &mut Report) -> Result<()> {
+    let (hollow, name) = Box::pin(cluster(effort)).await?;
+    let mut tab = Tab::start(hollow.server()).await?;
+    visit(&mut tab, PAGES[0], 1, &format!("{name}: /, cold"), report).await
+}
+
+/// With the beginning of its figures' names.
+async fn cluster(effort: Effort) -> Result<(Hollow, String)> {
     let deployments = effort.of(100_000).div_ceil(REPLICAS);
     let pods = deployments * REPLICAS;
     let hollow = Box::pin(Hollow::start(pods / PODS_OF_NODE)).await?;
     Box::pin(scale::fill(&hollow, deployments)).await?;
-    let (server, name) = (hollow.server(), format!("console, {pods} pods"));
+    Ok((hollow, format!("console, {pods} pods")))
+}
+
+pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
+    Box::pin(idle(effort, report)).await?;
+    let (hollow, name) = Box::pin(cluster(effort)).await?;
+    let server = hollow.server();
     for page in PAGES {
         let mut tab = Tab::start(server).await?;
         let url = page.0;
