@@ -86,10 +86,15 @@ impl<E: Engine> Delegated<E> {
 #[async_trait]
 impl<E: Engine> LoadedImages for Delegated<E> {
     async fn loaded(&self) -> Result<Vec<LoadedImage>, RuntimeError> {
-        let mut found = self.own.loaded().await?;
-        for image in &mut found {
-            if let Some(id) = self.alias(&image.name).await? {
-                image.digest = id;
+        let mut found = Vec::new();
+        for LoadedImage { name, digest } in self.own.loaded().await? {
+            match self.alias(&name).await {
+                Ok(id) => found.push(LoadedImage {
+                    name,
+                    digest: id.unwrap_or(digest),
+                }),
+                // It must not hide the others. Under the library's digest it would be a new version.
+                Err(error) => tracing::warn!(image = name, %error, "a loaded image cannot be read"),
             }
         }
         let own = BTreeSet::from_iter(found.iter().map(|it| it.name.clone()));
