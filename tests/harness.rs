@@ -79,17 +79,11 @@ pub fn binary() -> PathBuf {
         return PathBuf::from(path);
     }
     let here = std::env::current_exe().expect("a running program has a path");
-    let path = here
-        .ancestors()
-        .nth(2)
-        .expect("tests lie two folders deep")
-        .join("pontoon");
-    assert!(
-        path.exists(),
-        "{} is not there: run `make build` first, or set PONTOON_BIN",
-        path.display()
-    );
-    path
+    // How deep Cargo puts a test below the programs is its own affair.
+    let mut beside = here.ancestors().map(|folder| folder.join("pontoon"));
+    beside
+        .find(|path| path.is_file())
+        .expect("pontoon is not built: run `make build` first, or set PONTOON_BIN")
 }
 
 /// The binary that servers run first and are upgraded from when they are started again: `PONTOON_OLD_BIN`, or [`binary`].

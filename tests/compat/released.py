@@ -32,7 +32,7 @@ MAY_GROW = (
 
 
 def rust_version() -> str:
-    """Such as 1.95. rustdoc's JSON, and so the text of a signature, changes with it."""
+    """Such as 1.100. rustdoc's JSON, and so the text of a signature, changes with it."""
     return subprocess.check_output(["rustdoc", "--version"], text=True).split()[1].rsplit(".", 1)[0]
 
 

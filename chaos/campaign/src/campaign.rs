@@ -40,7 +40,6 @@ impl Places {
 }
 
 /// 0 for a run that passed, 1 for one that failed, and 2 for one that could not be made.
-#[must_use]
 pub fn exit_code(passed: Result<bool>) -> ExitCode {
     match passed {
         Ok(true) => ExitCode::SUCCESS,

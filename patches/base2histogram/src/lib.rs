@@ -1,4 +1,4 @@
-//! Replaces the crate `base2histogram` 0.2 for openraft 0.10.0-alpha.37.
+//! Replaces the crate `base2histogram` 0.2 for openraft 0.10.2.
 //!
 //! openraft counts batch sizes and latencies into histograms of that crate. It shows them only with
 //! its feature `runtime-stats`, which Pontoon does not use, because it has its own metrics. At the

@@ -123,7 +123,7 @@ pub(crate) fn sandbox_id(pod_uid: &str, attempt: u32) -> SandboxId {
 /// and a long name exceed, so it is a hash of them.
 pub(crate) fn container_id(sandbox: &SandboxId, name: &str, attempt: u32) -> ContainerId {
     let digest = Sha256::digest(format!("{sandbox}_{name}_{attempt}"));
-    ContainerId::new(format!("{digest:x}"))
+    ContainerId::new(hex::encode(digest))
 }
 
 #[cfg(test)]

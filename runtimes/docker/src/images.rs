@@ -4,7 +4,8 @@ use async_trait::async_trait;
 use bollard::auth::DockerCredentials;
 use bollard::models::ImageSummary;
 use bollard::query_parameters::{
-    CreateImageOptions, ImportImageOptions, ListImagesOptions, RemoveImageOptions, TagImageOptions,
+    CreateImageOptions, ImportImageOptions, InspectImageOptions, ListImagesOptions,
+    RemoveImageOptions, TagImageOptions,
 };
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -115,7 +116,10 @@ fn refusal(name: &Reference, error: CallError) -> RuntimeError {
 impl Engine for Daemon {
     async fn find(&self, name: &Reference) -> Result<Option<Kept>, RuntimeError> {
         let client = self.ready().await?;
-        let image = match self.call(client.inspect_image(&name.to_string())).await {
+        let image = match self
+            .call(client.inspect_image(&name.to_string(), None::<InspectImageOptions>))
+            .await
+        {
             Err(CallError::Absent(_)) => return Ok(None),
             answer => answer?,
         };
@@ -172,7 +176,9 @@ impl Engine for Daemon {
                 steps.take(message).into_iter().for_each(progress::report);
             }
         }
-        if let Ok(pulled) = self.call(client.inspect_image(&image)).await
+        if let Ok(pulled) = self
+            .call(client.inspect_image(&image, None::<InspectImageOptions>))
+            .await
             && let Some(Ok(size_bytes)) = pulled.size.map(u64::try_from)
         {
             progress::report(Progress::Pulled { size_bytes });
@@ -182,7 +188,9 @@ impl Engine for Daemon {
 
     async fn config(&self, id: &Digest) -> Result<serde_json::Value, RuntimeError> {
         let client = self.ready().await?;
-        let image = self.call(client.inspect_image(id.as_str())).await?;
+        let image = self
+            .call(client.inspect_image(id.as_str(), None::<InspectImageOptions>))
+            .await?;
         Ok(serde_json::to_value(image.config).map_err(CallError::gone)?)
     }
 

@@ -1,6 +1,6 @@
 //! The image of pause containers. It is made on the node, so no registry is needed.
 
-use bollard::query_parameters::CreateImageOptions;
+use bollard::query_parameters::{CreateImageOptions, InspectImageOptions};
 use futures::TryStreamExt;
 use std::io;
 
@@ -15,7 +15,12 @@ const PROGRAM: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/pause"));
 pub(crate) async fn ensure(daemon: &Daemon) -> Result<(), CallError> {
     let client = daemon.ready().await?;
     match daemon
-        .call(async { client.inspect_image(IMAGE).await.map(drop) })
+        .call(async {
+            client
+                .inspect_image(IMAGE, None::<InspectImageOptions>)
+                .await
+                .map(drop)
+        })
         .await
     {
         Err(CallError::Absent(_)) => {}

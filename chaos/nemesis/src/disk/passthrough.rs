@@ -4,9 +4,9 @@ use super::Shared;
 use super::journal::Undo;
 use crate::lock;
 use fuser::{
-    FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
-    OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner, Mode,
+    OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
+    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr, WriteFlags,
 };
 use std::collections::HashMap;
 use std::ffi::{OsStr, OsString};
@@ -391,27 +391,21 @@ impl Filesystem for Passthrough {
         &self,
         _request: &Request,
         number: INodeNo,
-        mode: Option<u32>,
-        _uid: Option<u32>,
-        _gid: Option<u32>,
-        size: Option<u64>,
-        _atime: Option<TimeOrNow>,
-        _mtime: Option<TimeOrNow>,
-        _ctime: Option<SystemTime>,
+        changes: SetAttr,
         handle: Option<FileHandle>,
-        _crtime: Option<SystemTime>,
-        _chgtime: Option<SystemTime>,
-        _bkuptime: Option<SystemTime>,
-        _flags: Option<fuser::BsdFileFlags>,
+        _kill_suid_gid: bool,
         reply: ReplyAttr,
     ) {
         let path = self.path(number);
         let change = || -> io::Result<Metadata> {
             self.awake()?;
-            if let Some(mode) = mode {
-                fs::set_permissions(&path, fs::Permissions::from_mode(mode & 0o7777))?;
+            if let Some(mode) = changes.mode {
+                fs::set_permissions(
+                    &path,
+                    fs::Permissions::from_mode(u32::from(mode.bits()) & 0o7777),
+                )?;
             }
-            if let Some(size) = size {
+            if let Some(size) = changes.size {
                 let file = match handle.and_then(|handle| self.file(handle).ok()) {
                     Some(file) => file,
                     None => Arc::new(OpenOptions::new().read(true).write(true).open(&path)?),
@@ -428,11 +422,16 @@ impl Filesystem for Passthrough {
         _request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        umask: u32,
+        mode: Mode,
+        umask: Mode,
+        _owner: Owner,
+        _contexts: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        reply_entry(reply, self.do_mkdir(parent, name, mode & !umask));
+        reply_entry(
+            reply,
+            self.do_mkdir(parent, name, (mode - umask).bits().into()),
+        );
     }
 
     fn unlink(&self, _request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
@@ -451,6 +450,7 @@ impl Filesystem for Passthrough {
         new_parent: INodeNo,
         new_name: &OsStr,
         _flags: RenameFlags,
+        _owner: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         reply_empty(
@@ -470,7 +470,14 @@ impl Filesystem for Passthrough {
         reply_entry(reply, self.do_link(number, parent, name));
     }
 
-    fn open(&self, _request: &Request, number: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
+    fn open(
+        &self,
+        _request: &Request,
+        number: INodeNo,
+        flags: OpenFlags,
+        _kill_suid_gid: bool,
+        reply: ReplyOpen,
+    ) {
         match self.do_open(number, flags.0) {
             Ok(handle) => reply.opened(handle, FopenFlags::empty()),
             Err(error) => reply.error(error.into()),
@@ -482,12 +489,15 @@ impl Filesystem for Passthrough {
         _request: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        umask: u32,
-        _flags: i32,
+        mode: Mode,
+        umask: Mode,
+        _flags: OpenFlags,
+        _kill_suid_gid: bool,
+        _owner: Owner,
+        _contexts: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
-        match self.do_create(parent, name, mode & !umask) {
+        match self.do_create(parent, name, (mode - umask).bits().into()) {
             Ok((found, handle)) => {
                 reply.created(&TTL, &found, Generation(0), handle, FopenFlags::empty())
             }

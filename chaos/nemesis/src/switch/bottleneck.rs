@@ -24,7 +24,7 @@ impl Bottleneck {
         if self.free_at > now + NARROW_QUEUE {
             return None;
         }
-        let nanos = bytes as u64 * 1_000_000_000 / self.bytes_per_second.get();
+        let nanos = bytes as u64 * 1_000_000_000 / self.bytes_per_second;
         self.free_at = self.free_at.max(now) + Duration::from_nanos(nanos);
         Some(self.free_at)
     }

@@ -58,7 +58,7 @@ pub(crate) fn size(node: &Node) -> Result<String> {
 }
 
 pub(crate) fn digest(text: &str) -> String {
-    format!("{:.8x}", Sha256::digest(text))
+    hex::encode(&Sha256::digest(text)[..4])
 }
 
 /// A name as a DNS label.

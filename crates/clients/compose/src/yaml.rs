@@ -60,21 +60,22 @@ impl Reader<'_> {
             self.budget
                 .pay_for_copy(&at, &at.node(Content::Null), depth)?;
             let content = match &event {
-                Event::Scalar(text, ScalarStyle::Plain, _, tag)
-                    if tag.as_ref().is_none_or(|it| it.suffix() != "str") =>
-                {
-                    plain(text)
-                }
-                Event::Scalar(text, ..) => Content::Text(text.to_string()),
-                Event::SequenceStart(..) => {
+                Event::Scalar {
+                    value: text,
+                    style: ScalarStyle::Plain { .. },
+                    tag,
+                    ..
+                } if tag.as_ref().is_none_or(|it| it.suffix() != "str") => plain(text),
+                Event::Scalar { value: text, .. } => Content::Text(text.to_string()),
+                Event::SequenceStart { .. } => {
                     let items = std::iter::from_fn(|| self.node(depth + 1).transpose());
                     Content::List(items.collect::<Result<_>>()?)
                 }
-                Event::MappingStart(..) => {
+                Event::MappingStart { .. } => {
                     self.budget.pay(&at, MAP_BYTES)?;
                     Content::Map(self.mapping(depth + 1)?)
                 }
-                Event::Alias(id) => {
+                Event::Alias { anchor_id: id, .. } => {
                     let node = self
                         .anchors
                         .get(id)
@@ -82,7 +83,7 @@ impl Reader<'_> {
                     self.budget.pay_for_copy(&at, node, depth)?;
                     return Ok(Some(node.clone()));
                 }
-                Event::SequenceEnd | Event::MappingEnd => break,
+                Event::SequenceEnd { .. } | Event::MappingEnd { .. } => break,
                 _ => continue,
             };
             let mut node = at.node(content);

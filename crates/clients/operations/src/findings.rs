@@ -64,7 +64,6 @@ pub async fn survey(client: &Client, namespace: &str) -> Result<Survey, Operatio
 
 /// A [`survey`] at once, and another after changes. They are made on threads of their
 /// own until the stream is dropped. Call it inside a tokio runtime.
-#[must_use]
 pub fn surveys(
     client: &Client,
     namespace: &str,

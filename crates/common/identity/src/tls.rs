@@ -467,6 +467,7 @@ fn certified(credentials: &Credentials) -> Result<(Arc<CertifiedKey>, Validity),
     Ok((Arc::new(key), credentials.validity()))
 }
 
+#[expect(deprecated, reason = "ring has no post-quantum key exchange")]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }

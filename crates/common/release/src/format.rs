@@ -165,7 +165,7 @@ pub(crate) fn copy_hashed(mut from: impl Read, mut to: impl Write) -> io::Result
     let mut buffer = vec![0; 1 << 16];
     loop {
         let count = match from.read(&mut buffer) {
-            Ok(0) => return Ok((size, format!("{:x}", hasher.finalize()))),
+            Ok(0) => return Ok((size, hex::encode(hasher.finalize()))),
             Ok(count) => count,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             Err(error) => return Err(error),

@@ -62,7 +62,7 @@ impl Publisher {
             version: version.to_owned(),
             architecture: architecture.to_owned(),
             size: archive.len() as u64,
-            digest: format!("{:x}", Sha256::digest(&archive)),
+            digest: hex::encode(Sha256::digest(&archive)),
         };
         let line = serde_json::to_string(&manifest).expect("it has only text and numbers") + "\n";
         let signature = self.key.sign(line.as_bytes());

@@ -5,11 +5,16 @@
 //! server may present one of the trusted certificates itself. Many have a single one from
 //! `openssl req -x509`, which is marked as an authority. Its names and its validity still count.
 
+#[doc(hidden)]
+pub mod internal;
+mod provider;
+
+use provider::provider;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{
     WantsClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name,
 };
-use rustls::crypto::{self, WebPkiSupportedAlgorithms, ring};
+use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -78,7 +83,7 @@ impl Trust {
     /// TLS 1.2 and 1.3 with this trust. The caller adds its own certificate, or none.
     #[must_use]
     pub fn tls(self) -> ConfigBuilder<ClientConfig, WantsClientCert> {
-        ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        ClientConfig::builder_with_provider(Arc::new(provider()))
             .with_safe_default_protocol_versions()
             .expect("ring has cipher suites for the default versions")
             .dangerous()
@@ -92,7 +97,7 @@ impl Trust {
             certificates,
             roots,
             accepts_all: false,
-            algorithms: ring::default_provider().signature_verification_algorithms,
+            algorithms: provider().signature_verification_algorithms,
         }
     }
 }

@@ -31,7 +31,7 @@ impl NameServer {
     ) -> Result<(), Failure> {
         let done = async {
             let (name, zone) = self.locate(host).await?;
-            let text = RData::TXT(TXT::new(vec![value.to_owned()]));
+            let text = RData::TXT(TXT::try_new([value.as_bytes()].into_iter())?);
             let set = Record::from_rdata(name, TTL, text).into();
             let mut message = match update {
                 Update::Add => update_message::append(set, zone, false, false),

@@ -40,5 +40,5 @@ pub(crate) fn meta<'a>(object: &'a Value, member: &str) -> &'a str {
 
 /// A digest that fits into a name.
 pub(crate) fn digest(parts: &Value) -> String {
-    format!("{:x}", Sha256::digest(parts.to_string()))[..32].to_owned()
+    hex::encode(&Sha256::digest(parts.to_string())[..16])
 }

@@ -27,7 +27,7 @@ pub(crate) struct Transport {
 /// A client that follows no redirect.
 pub(crate) fn client() -> ClientBuilder {
     // The library takes its cryptography from the process.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = pontoon_trust::internal::provider().install_default();
     Client::builder()
         .timeout(REQUEST_TIMEOUT)
         .redirect(redirect::Policy::none())

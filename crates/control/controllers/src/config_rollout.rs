@@ -165,5 +165,5 @@ fn content(source: &Object) -> Result<String, PlanError> {
 }
 
 fn digest(value: &Value) -> String {
-    format!("{:.16x}", Sha256::digest(value.to_string()))
+    hex::encode(&Sha256::digest(value.to_string())[..8])
 }

@@ -330,7 +330,7 @@ impl PulledName {
     /// The secret comes last, so a signature cannot be extended.
     fn sign(&self, digest: &str, peer: &str, holder: &str) -> String {
         let text = format!("{peer} {holder} {digest} {}", self.secret);
-        format!("{:x}", Sha256::digest(text))
+        hex::encode(Sha256::digest(text))
     }
 
     /// The newest digest of a tag that a pod may have run, or that this node has.

@@ -81,6 +81,7 @@ impl Secret {
         let certificates = certificates.ok_or(CertificateError::NoCertificate)?;
         let private =
             PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| CertificateError::NoKey)?;
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
         let provider = rustls::crypto::ring::default_provider();
         match rustls::sign::CertifiedKey::from_der(certificates, private, &provider) {
             Ok(_) => Ok(Certificate { chain, key }),

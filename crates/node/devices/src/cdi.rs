@@ -131,7 +131,8 @@ fn read(path: &Path) -> Result<Option<Specification>, ReadError> {
     let mut found: Specification = if ending == "json" {
         serde_json::from_str(&text)?
     } else {
-        serde_saphyr::from_str(&text).map_err(Box::new)?
+        let options = serde_saphyr::options! { coerce_quoted_scalars: true };
+        serde_saphyr::from_str_with_options(&text, options).map_err(Box::new)?
     };
     if !matches!(found.cdi_version.split_once('.'), Some(("0" | "1", _))) {
         return Err(ReadError::Version);

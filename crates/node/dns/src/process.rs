@@ -81,7 +81,6 @@ impl Answerer {
 }
 
 /// The `main` of the process that a [`Supervisor`] starts. Call it before any thread exists.
-#[must_use]
 pub fn process_main() -> ExitCode {
     match run() {
         Ok(()) => ExitCode::SUCCESS,

@@ -147,7 +147,8 @@ impl Zone {
         for name in [below(&["svc"])?, below(&["pod"])?, below(&["dns"])?] {
             zone.put(name, Vec::new());
         }
-        let version = RData::TXT(TXT::new(vec![SCHEMA_VERSION.to_owned()]));
+        let version = TXT::try_new([SCHEMA_VERSION.as_bytes()].into_iter());
+        let version = RData::TXT(version.expect("the version is short"));
         let name = below(&["dns-version"])?;
         zone.put(
             name.clone(),

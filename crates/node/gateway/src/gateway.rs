@@ -290,7 +290,7 @@ impl State {
 }
 
 pub(crate) fn trusting(roots: RootCertStore) -> ClientConfig {
-    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    ClientConfig::builder_with_provider(Arc::new(tls::provider()))
         .with_safe_default_protocol_versions()
         .expect("ring has every version")
         .with_root_certificates(roots)

@@ -5,7 +5,6 @@ use pontoon_routes::steps;
 use ring::digest::{SHA256, digest};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, WebPkiServerVerifier};
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
@@ -149,10 +148,9 @@ fn verifier(pem: &str, alt_names: &[String]) -> Result<Arc<Verifier>, String> {
     roots.add_parsable_certificates(
         CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok),
     );
-    let usual =
-        WebPkiServerVerifier::builder_with_provider(roots.into(), default_provider().into())
-            .build()
-            .map_err(|error| error.to_string())?;
+    let usual = WebPkiServerVerifier::builder_with_provider(roots.into(), tls::provider().into())
+        .build()
+        .map_err(|error| error.to_string())?;
     let alt_names: Result<Vec<_>, _> = alt_names
         .iter()
         .cloned()

@@ -27,7 +27,6 @@ const DRAINING: &str = "draining";
 
 /// The `main` of the process that a [`Supervisor`] starts. Call it before any thread exists.
 /// `to_pods` is for pods that speak TLS.
-#[must_use]
 pub fn process_main(to_pods: &ClientConfig) -> ExitCode {
     match run(to_pods) {
         Ok(()) => ExitCode::SUCCESS,

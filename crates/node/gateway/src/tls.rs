@@ -3,7 +3,8 @@
 use crate::limits::BUFFER_BYTES;
 use pontoon_routes::Certificate;
 use ring::digest::{SHA256, digest};
-use rustls::crypto::ring::{Ticketer, default_provider, sign::any_supported_type};
+use rustls::crypto::CryptoProvider;
+use rustls::crypto::ring::{Ticketer, sign::any_supported_type};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _};
 use rustls::server::{Accepted, Acceptor, ClientHello, ParsedCertificate};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -27,7 +28,7 @@ pub(crate) struct Configs {
 impl Configs {
     pub(crate) fn new(to_pods: &ClientConfig) -> io::Result<Self> {
         let fallback = self_signed("pontoon-gateway.invalid", None).map_err(io::Error::other)?;
-        let mut server = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        let mut server = ServerConfig::builder_with_provider(Arc::new(provider()))
             .with_safe_default_protocol_versions()
             .map_err(io::Error::other)?
             .with_no_client_auth()
@@ -74,7 +75,7 @@ pub(crate) fn read(certificate: &Certificate) -> Result<Arc<CertifiedKey>, Strin
         .ok_or("the certificate is not PEM")?;
     let key = PrivateKeyDer::from_pem_slice(certificate.key.as_bytes())
         .map_err(|_| "the key is not unencrypted PEM")?;
-    match CertifiedKey::from_der(chain, key, &default_provider()) {
+    match CertifiedKey::from_der(chain, key, &provider()) {
         Ok(certified) => Ok(Arc::new(certified)),
         Err(rustls::Error::InconsistentKeys(_)) => {
             Err("the certificate does not fit its key".to_owned())
@@ -145,4 +146,9 @@ pub(crate) async fn hello(stream: &mut TcpStream) -> io::Result<(Accepted, Vec<u
         }
     }
     Err(io::ErrorKind::InvalidData.into())
+}
+
+#[expect(deprecated, reason = "ring has no post-quantum key exchange")]
+pub(crate) fn provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }

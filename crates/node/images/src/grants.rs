@@ -44,7 +44,7 @@ impl Grants {
 
     fn file(&self, place: &str, target: &Digest) -> PathBuf {
         let sum = Sha256::digest(format!("{place}@{target}"));
-        self.directory.join(format!("{sum:x}"))
+        self.directory.join(hex::encode(sum))
     }
 
     fn read(&self, place: &str, target: &Digest) -> io::Result<Option<Grant>> {

@@ -18,7 +18,7 @@ impl Digest {
     /// The digest of contents.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
-        Self(format!("sha256:{:x}", Sha256::digest(bytes)))
+        Self(format!("sha256:{}", hex::encode(Sha256::digest(bytes))))
     }
 
     /// The whole text, with its algorithm.

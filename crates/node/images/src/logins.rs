@@ -57,7 +57,7 @@ impl Login {
             sum.update((part.len() as u64).to_be_bytes());
             sum.update(part);
         }
-        format!("{:x}", sum.finalize())
+        hex::encode(sum.finalize())
     }
 }
 

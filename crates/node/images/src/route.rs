@@ -81,7 +81,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_other_runtime_connects_and_its_error_arrives_whole() {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = pontoon_trust::internal::provider().install_default();
         let mut outside = tokio::runtime::Builder::new_multi_thread();
         let outside = outside.worker_threads(1).thread_name("outside");
         let outside = outside.enable_all().build().expect("a runtime");

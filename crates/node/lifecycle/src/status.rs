@@ -143,7 +143,7 @@ impl Machine {
             phase: self.phase,
             initialized: self.initialized,
             has_sandbox: self.has_sandbox(),
-            resize: Some(&self.resize).filter(|_| self.end.is_none()),
+            resize: self.end.is_none().then_some(&self.resize),
             restarts_all: self.end.is_none() && self.restart_trigger().is_some(),
             is_suspended: self.is_suspended(),
             outcome: self.outcome(),

@@ -44,12 +44,12 @@ impl Lease {
     pub(crate) fn renew(&self, end: Option<Instant>) {
         let end = end.map_or(UNLIMITED, |it| self.offset(it));
         let renew = |old| (old != EXPIRED).then_some(end);
-        _ = self.end.fetch_update(SeqCst, SeqCst, renew);
+        _ = self.end.try_update(SeqCst, SeqCst, renew);
     }
 
     pub(crate) fn has_expired(&self, now: Instant) -> bool {
         let expire = |end| (end <= self.offset(now)).then_some(EXPIRED);
-        self.end.fetch_update(SeqCst, SeqCst, expire).is_ok()
+        self.end.try_update(SeqCst, SeqCst, expire).is_ok()
     }
 
     fn offset(&self, time: Instant) -> u64 {

@@ -145,7 +145,7 @@ pub(crate) async fn write_answer(
 pub(crate) async fn read_answer(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<u64>> {
     expect_magic(from, REPLY_MAGIC).await?;
     let error = from.read_u32().await?;
-    Ok(Some(from.read_u64().await?).filter(|_| error == 0))
+    Ok((error == 0).then_some(from.read_u64().await?))
 }
 
 pub(crate) async fn read_bytes(

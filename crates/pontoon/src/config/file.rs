@@ -107,18 +107,26 @@ fn tokens(text: &str) -> Result<Vec<(Token, usize)>, String> {
         let line = span.start.line();
         let bad_alias = || format!("line {line}: an alias must stand for one value");
         let token = match event {
-            Event::MappingStart(..) => Token::Map,
-            Event::SequenceStart(..) => Token::List,
-            Event::MappingEnd | Event::SequenceEnd => Token::End,
-            Event::Scalar(value, ScalarStyle::Plain, ..) if is_null(&value) => Token::Null,
-            Event::Scalar(value, _, anchor, _) => {
+            Event::MappingStart { .. } => Token::Map,
+            Event::SequenceStart { .. } => Token::List,
+            Event::MappingEnd { .. } | Event::SequenceEnd { .. } => Token::End,
+            Event::Scalar {
+                value,
+                style: ScalarStyle::Plain { .. },
+                ..
+            } if is_null(&value) => Token::Null,
+            Event::Scalar {
+                value,
+                anchor_id: anchor,
+                ..
+            } => {
                 anchors.insert(anchor, value.to_string());
                 Token::Text(value.into_owned())
             }
-            Event::Alias(anchor) => {
-                Token::Text(anchors.get(&anchor).ok_or_else(bad_alias)?.clone())
-            }
-            Event::UnresolvedAlias(_) => return Err(bad_alias()),
+            Event::Alias {
+                anchor_id: anchor, ..
+            } => Token::Text(anchors.get(&anchor).ok_or_else(bad_alias)?.clone()),
+            Event::UnresolvedAlias { .. } => return Err(bad_alias()),
             _ => continue,
         };
         tokens.push((token, line));

@@ -147,7 +147,7 @@ mod tests {
         ] {
             let (arrivals, begun) = (Arrivals::default(), Instant::now());
             let reports = async {
-                for second in 1.. {
+                for second in 1..=u64::MAX {
                     tokio::time::sleep_until(begun + seconds(second)).await;
                     arrivals.note_report(LogReport {
                         is_receiving: Some(second <= moving_seconds),

@@ -2,7 +2,6 @@
 
 use crate::tls::TlsParts;
 use pontoon_identity::Vault;
-use pontoon_state::seeded::{self, Bug};
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -85,14 +84,13 @@ impl Config {
             // how long a request for a vote may. openraft demands that each is longer than the one
             // before.
             enable_tick: false,
+            enable_elect: false,
             heartbeat_interval: lease.saturating_sub(2),
             election_timeout_min: lease.saturating_sub(1),
             election_timeout_max: lease,
             enable_pre_vote: Some(true),
-            // As in the paper: who led starts as a follower. Restored as the leader of its old term
-            // it would not know what it had committed in it, and read-index would name too early an
-            // index: a stale read.
-            enable_leader_restore: Some(seeded::makes(Bug::LeaderRestored)),
+            // As in the paper: who led starts as a follower.
+            enable_leader_restore: Some(false),
             // `rollback` decides when openraft sees that a follower has lost entries.
             allow_log_reversion: Some(true),
             snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(tuning.snapshot_entries),

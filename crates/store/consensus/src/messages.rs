@@ -6,7 +6,7 @@
 use crate::durable::{
     At, DecodeError, EntryForm, ProposalForm, VoteForm, entry_form, entry_from, read_whole,
 };
-use crate::types::{LogId, TypeConfig};
+use crate::types::{LogId, TypeConfig, Vote};
 use bytes::Bytes;
 use openraft::raft::{
     AppendEntriesRequest, StreamAppendError, TransferLeaderError, TransferLeaderRequest,
@@ -396,18 +396,24 @@ pub(crate) fn encode_ballot(request: &VoteRequest<TypeConfig>) -> Bytes {
     let message = Ballot {
         vote: Some(request.vote.into()),
         last: request.last_log_id.map(At::from),
-        transfer: request.leadership_transfer,
+        transfer: request.leadership_transfer_from.is_some(),
     };
     message.encode_to_vec().into()
 }
 
-pub(crate) fn decode_ballot(bytes: Bytes) -> Result<VoteRequest<TypeConfig>, DecodeError> {
+/// `own` is the receiver's vote. A ballot does not name the leader that handed over, but that is the one
+/// leader of the term before.
+pub(crate) fn decode_ballot(
+    bytes: Bytes,
+    own: Vote,
+) -> Result<VoteRequest<TypeConfig>, DecodeError> {
     let message: Ballot = read_whole(bytes)?;
-    let mut request = VoteRequest::new(
+    let mut request = VoteRequest::<TypeConfig>::new(
         required(message.vote, "a vote")?.into(),
         message.last.map(LogId::from),
     );
-    request.leadership_transfer = message.transfer;
+    let is_next_term = request.vote.leader_id.term.checked_sub(1) == Some(own.leader_id.term);
+    request.leadership_transfer_from = (message.transfer && is_next_term).then_some(own);
     Ok(request)
 }
 
@@ -422,7 +428,7 @@ pub(crate) fn encode_ballot_answer(answer: &VoteResponse<TypeConfig>) -> Bytes {
 
 pub(crate) fn decode_ballot_answer(bytes: Bytes) -> Result<VoteResponse<TypeConfig>, DecodeError> {
     let message: BallotAnswer = read_whole(bytes)?;
-    let vote: crate::types::Vote = required(message.vote, "a vote")?.into();
+    let vote: Vote = required(message.vote, "a vote")?.into();
     Ok(VoteResponse::new(
         vote,
         message.last.map(LogId::from),
@@ -562,8 +568,15 @@ mod tests {
     #[test]
     fn ballots_and_transfers_are_read_as_they_were_written() {
         let mut ballot = VoteRequest::new(Vote::new(4, 2), Some(at(3, 9)));
-        ballot.leadership_transfer = true;
-        assert_eq!(decode_ballot(encode_ballot(&ballot)).unwrap(), ballot);
+        let leader = Vote::new_committed(3, 1);
+        let read = |ballot: &_, own| decode_ballot(encode_ballot(ballot), own).unwrap();
+        assert_eq!(read(&ballot, leader), ballot);
+        ballot.leadership_transfer_from = Some(leader);
+        assert_eq!(read(&ballot, leader), ballot);
+        for other in [2, 4] {
+            let late = read(&ballot, Vote::new_committed(other, 3));
+            assert_eq!(late.leadership_transfer_from, None);
+        }
         let answer = VoteResponse::new(Vote::new(4, 2), None, true);
         assert_eq!(
             decode_ballot_answer(encode_ballot_answer(&answer)).unwrap(),
@@ -599,7 +612,7 @@ mod tests {
             drop((
                 decode_append(garbage.clone()),
                 decode_appended(garbage.clone()),
-                decode_ballot(garbage),
+                decode_ballot(garbage, Vote::new(1, 1)),
             ));
         }
         assert!(decode_append(Bytes::new()).is_err());
@@ -623,7 +636,7 @@ mod tests {
         // Field 99, a number.
         let newer = |bytes: Bytes| Bytes::from([&bytes[..], &[0x98, 0x06, 0x01]].concat());
         assert!(decode_append(newer(encode_append(&request))).is_err());
-        assert!(decode_ballot(newer(ballot)).is_err());
+        assert!(decode_ballot(newer(ballot), Vote::new(1, 1)).is_err());
         let mut record = crate::durable::encode_entry(&entries()[1]);
         assert!(crate::durable::decode_entry(record.clone()).is_ok());
         record.payload = newer(record.payload);

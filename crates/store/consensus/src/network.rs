@@ -25,15 +25,17 @@ use crate::rollback::Ticket;
 use crate::state_machine::blocking;
 use crate::types::{LogId, TypeConfig, Vote};
 use futures::stream::{self, BoxStream};
-use futures::{FutureExt as _, Stream, StreamExt as _, future::BoxFuture};
+use futures::{
+    FutureExt as _, Stream, StreamExt as _, TryFutureExt as _, TryStreamExt as _, future::BoxFuture,
+};
 use openraft::errors::{
     NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable,
 };
 use openraft::impls::BasicNode;
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendError,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::type_config::TypeConfigExt as _;
 use openraft::{OptionalSend, RPCTypes, StorageError};
@@ -46,8 +48,9 @@ use prost::Message as _;
 use std::collections::VecDeque;
 use std::io::Read as _;
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -55,6 +58,8 @@ use tonic::Status;
 
 type RpcError = RPCError<TypeConfig>;
 type Answers<'a> = BoxStream<'a, Result<AppendResult, RpcError>>;
+/// With room for a hint at a conflict, which our messages do not carry.
+type RaftAnswer = openraft::raft::AppendResult<TypeConfig>;
 type Snapshot = openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
 /// Makes a [`Link`] for each peer.
@@ -234,13 +239,15 @@ struct Flight {
     waiting: Mutex<VecDeque<Sent>>,
     /// Whether the stream ended because what comes next is purged.
     overtaken: AtomicBool,
+    /// When openraft ended its input. It then waits for the end of the answers, however long.
+    closed: OnceLock<Instant>,
 }
 
 impl Flight {
     fn is_overdue(&self) -> bool {
         let waiting = self.waiting.lock();
-        let first = waiting.front();
-        first.is_some_and(|sent| sent.at.elapsed() > APPEND_STALL)
+        let since = waiting.front().map(|sent| &sent.at).or(self.closed.get());
+        since.is_some_and(|at| at.elapsed() > APPEND_STALL)
     }
 
     /// The first one is answered. Whether the answer is to be kept back: it covers another that is not.
@@ -269,39 +276,32 @@ impl RaftNetworkV2<TypeConfig> for Link {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Result<RaftAnswer, RpcError> {
         let limit = option.hard_ttl();
         let one = self.stream_append(stream::iter([rpc]), option);
         let answer =
             tokio::time::timeout(limit, async { one.await?.next().await.transpose() }).await;
-        match answer {
-            Err(_) => Err(self.timeout(RPCTypes::AppendEntries, limit)),
-            Ok(answer) => match answer? {
-                None => Err(RPCError::Network(NetworkError::from_string(
-                    "an append was not answered",
-                ))),
-                Some(Ok(matching)) => Ok(AppendEntriesResponse::PartialSuccess(matching)),
-                Some(Err(StreamAppendError::Conflict(_))) => Ok(AppendEntriesResponse::Conflict),
-                Some(Err(StreamAppendError::HigherVote(vote))) => {
-                    Ok(AppendEntriesResponse::HigherVote(vote))
-                }
-            },
-        }
+        let answer = answer.map_err(|_| self.timeout(RPCTypes::AppendEntries, limit))??;
+        answer.ok_or_else(|| {
+            RPCError::Network(NetworkError::from_string("an append was not answered"))
+        })
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        _option: RPCOption,
-    ) -> BoxFuture<'s, Result<Answers<'s>, RpcError>>
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<RaftAnswer, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        if self.lane == Lane::Control {
-            self.heartbeat(input).boxed()
+        let answers = if self.lane == Lane::Control {
+            self.heartbeat(input, option.hard_ttl()).boxed()
         } else {
             self.appends(input).boxed()
-        }
+        };
+        let convert = |answers: Answers<'s>| answers.map_ok(|it| it.map_err(Into::into)).boxed();
+        answers.map_ok(convert).boxed()
     }
 
     async fn vote(
@@ -374,6 +374,11 @@ impl Link {
         let flight = Arc::new(Flight::default());
         let (sent, peers, target) = (flight.clone(), self.peers.clone(), self.target);
         let purged = (self.lane == Lane::Log).then(|| self.purged.clone());
+        let ended = flight.clone();
+        let input = input.chain(stream::poll_fn(move |_| {
+            ended.closed.get_or_init(Instant::now);
+            Poll::Ready(None)
+        }));
         let outbound = tokio_stream::StreamExt::map_while(input, move |request| {
             let point = purged.as_ref();
             if point.is_some_and(|purged| is_overtaken(purged, &request)) {
@@ -405,8 +410,8 @@ impl Link {
         Ok(results.boxed())
     }
 
-    /// As [`Link::appends`], within the time of a heartbeat. On a full link, openraft ends it.
-    async fn heartbeat<S>(&self, input: S) -> Result<Answers<'_>, RpcError>
+    /// As [`Link::appends`], within the time of a heartbeat. On a full link it may take `longest`.
+    async fn heartbeat<S>(&self, input: S, longest: Duration) -> Result<Answers<'_>, RpcError>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
@@ -416,7 +421,11 @@ impl Link {
         });
         match tokio::time::timeout(self.heartbeat_limit, &mut answered).await {
             Ok(answers) => answers,
-            Err(_) if self.peers.congestion.is_anywhere() => answered.await,
+            Err(_) if self.peers.congestion.is_anywhere() => {
+                let rest = longest.saturating_sub(self.heartbeat_limit);
+                let answers = tokio::time::timeout(rest, answered).await;
+                answers.unwrap_or_else(|_| Err(self.timeout(RPCTypes::AppendEntries, longest)))
+            }
             Err(_) => Err(self.timeout(RPCTypes::AppendEntries, self.heartbeat_limit)),
         }
     }
@@ -614,6 +623,7 @@ fn read_chunk(
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::durable;
     use pontoon_storage::Position;
@@ -650,6 +660,17 @@ mod tests {
         flight.waiting.lock().extend([entries, empty]);
         assert!(flight.answered(&Ok(Ok(entry_20))));
         assert!(!flight.answered(&Ok(Ok(entry_20))));
+    }
+
+    #[test]
+    fn a_stream_whose_input_has_ended_is_overdue_without_an_append() {
+        let flight = Flight::default();
+        assert!(!flight.is_overdue());
+        flight
+            .closed
+            .set(Instant::now() - 2 * APPEND_STALL)
+            .unwrap();
+        assert!(flight.is_overdue());
     }
 
     #[test]

@@ -21,12 +21,16 @@ use tokio::time::Instant;
 
 /// The index that a read at the leader must have seen; an error says why there is none.
 pub(crate) async fn index(raft: &Raft) -> Result<u64, String> {
-    if seeded::makes(Bug::UnconfirmedRead) {
+    let applied = || {
         let applied = raft.metrics().borrow_watched().last_applied;
-        return Ok(applied.map_or(0, |at| at.index));
+        applied.map_or(0, |at| at.index)
+    };
+    if seeded::makes(Bug::UnconfirmedRead) {
+        return Ok(applied());
     }
     let policy = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(CONFIRM_TIMEOUT);
     match unless_stopped(raft, raft.get_read_linearizer(policy)).await? {
+        Ok(_) if seeded::makes(Bug::LeaderRestored) => Ok(applied()),
         Ok(linearizer) => Ok(linearizer.read_log_id().index()),
         Err(error) => Err(error.to_string()),
     }

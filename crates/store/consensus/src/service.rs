@@ -23,7 +23,7 @@ use crate::state_machine::{Progress, blocking};
 use crate::types::{LogId, Proposal, Raft, TypeConfig};
 use futures::{Stream, StreamExt as _, stream::BoxStream};
 use openraft::async_runtime::WatchReceiver as _;
-use openraft::raft::{AppendEntriesRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};
 use openraft::storage::{Snapshot, SnapshotMeta};
 use parking_lot::Mutex;
 use pontoon_identity::{Caller, Member};
@@ -317,6 +317,11 @@ impl Service {
         Ok(Some(VoteResponse::new(vote, self.last_log_id(), false)))
     }
 
+    fn ballot(&self, body: bytes::Bytes) -> Result<VoteRequest<TypeConfig>, Status> {
+        let own = self.raft.server_metrics().borrow_watched().vote;
+        messages::decode_ballot(body, own).map_err(garbled)
+    }
+
     /// A replica whose state has diverged has no vote.
     fn may_vote(&self) -> Result<(), Status> {
         self.agreement
@@ -394,7 +399,10 @@ impl raft_server::Raft for Service {
         let answers = self.raft.stream_append(inbound).map(move |result| {
             answered.answered();
             match result {
-                Ok(result) => Ok(peers.envelope(*from.lock(), messages::encode_appended(result))),
+                Ok(result) => Ok(peers.envelope(
+                    *from.lock(),
+                    messages::encode_appended(result.map_err(Into::into)),
+                )),
                 Err(fatal) => Err(stopped(fatal)),
             }
         });
@@ -412,8 +420,7 @@ impl raft_server::Raft for Service {
     async fn vote(&self, request: Request<Envelope>) -> Result<Response<Envelope>, Status> {
         let (sender, envelope) = (sender(&request), request.into_inner());
         let from = envelope.from;
-        let ballot = messages::decode_ballot(open(&self.peers, sender.as_ref(), envelope)?)
-            .map_err(garbled)?;
+        let ballot = self.ballot(open(&self.peers, sender.as_ref(), envelope)?)?;
         let veto = self.veto(ballot.last_log_id).await?;
         let answer = match veto {
             Some(refusal) => refusal,
@@ -425,8 +432,7 @@ impl raft_server::Raft for Service {
     async fn pre_vote(&self, request: Request<Envelope>) -> Result<Response<Envelope>, Status> {
         let (sender, envelope) = (sender(&request), request.into_inner());
         let from = envelope.from;
-        let ballot = messages::decode_ballot(open(&self.peers, sender.as_ref(), envelope)?)
-            .map_err(garbled)?;
+        let ballot = self.ballot(open(&self.peers, sender.as_ref(), envelope)?)?;
         let veto = self.veto(ballot.last_log_id).await?;
         let answer = match veto {
             Some(refusal) => refusal,

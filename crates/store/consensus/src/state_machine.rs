@@ -329,14 +329,7 @@ fn snapshot_name(last: Option<LogId>) -> String {
 
 fn snapshot_of(
     data: SnapshotData,
-) -> io::Result<
-    Snapshot<
-        openraft::type_config::alias::CommittedLeaderIdOf<TypeConfig>,
-        u64,
-        openraft::impls::BasicNode,
-        SnapshotData,
-    >,
-> {
+) -> io::Result<openraft::type_config::alias::SnapshotOf<TypeConfig, SnapshotData>> {
     let (last_log_id, last_membership) = durable::decode_applied(&data.manifest().applied)?;
     Ok(Snapshot {
         meta: SnapshotMeta {

@@ -232,7 +232,7 @@ mod durable {
 }
 
 /// The first texts in the keys of a transaction. Most come again in its other keys.
-type Texts = SmallVec<[Arc<str>; 8]>;
+type Texts = SmallVec<Arc<str>, 8>;
 
 /// A copy that shares one allocation with the others of its transaction.
 fn bytes_out(bytes: &[u8], buffer: &mut BytesMut) -> Bytes {
@@ -257,7 +257,7 @@ fn text_in(part: &[u8], texts: &mut Texts) -> Result<Arc<str>, CommandError> {
         detail: "a key that is no text".into(),
     })?;
     let text = Arc::<str>::from(text);
-    if texts.len() < texts.inline_size() {
+    if texts.len() < Texts::inline_size() {
         texts.push(text.clone());
     }
     Ok(text)

@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn the_dictionary_never_changes() {
         assert_eq!(
-            format!("{:x}", Sha256::digest(DICTIONARY)),
+            hex::encode(Sha256::digest(DICTIONARY)),
             "43970a1b35513244e871e43b344ea7671daf742315f8b74b2fee9d17a2e9eacc"
         );
     }

@@ -39,7 +39,7 @@ impl Derived {
         resources: &[&str],
         compute: impl FnOnce(Option<&T>) -> T,
     ) -> Arc<T> {
-        let stamps: SmallVec<[Option<&Arc<()>>; 16]> = resources
+        let stamps: SmallVec<Option<&Arc<()>>, 16> = resources
             .iter()
             .map(|resource| self.stamps.get(*resource))
             .collect();

@@ -82,8 +82,8 @@ impl Digest {
     #[must_use]
     pub fn to_bytes(self) -> [u8; DIGEST_BYTES] {
         let mut bytes = [0; DIGEST_BYTES];
-        for (place, lane) in bytes.chunks_exact_mut(8).zip(self.0) {
-            place.copy_from_slice(&lane.to_be_bytes());
+        for (place, lane) in bytes.as_chunks_mut().0.iter_mut().zip(self.0) {
+            *place = lane.to_be_bytes();
         }
         bytes
     }
@@ -93,8 +93,8 @@ impl Digest {
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let bytes: &[u8; DIGEST_BYTES] = bytes.try_into().ok()?;
         let mut lanes = [0; 4];
-        for (lane, place) in lanes.iter_mut().zip(bytes.chunks_exact(8)) {
-            *lane = u64::from_be_bytes(place.try_into().ok()?);
+        for (lane, place) in lanes.iter_mut().zip(bytes.as_chunks().0) {
+            *lane = u64::from_be_bytes(*place);
         }
         Some(Self(lanes))
     }

@@ -4,7 +4,7 @@ use smallvec::SmallVec;
 use std::sync::Arc;
 
 /// Texts with separators between them. Usual ones need no allocation.
-pub(crate) type Joined = SmallVec<[u8; 128]>;
+pub(crate) type Joined = SmallVec<u8, 128>;
 
 /// The identity of an object in the store, ordered by resource, then namespace, then name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -80,7 +80,7 @@ impl std::fmt::Display for Key {
 pub(crate) fn join(parts: &[&str], separator: u8) -> Joined {
     let mut joined = Joined::new();
     for part in parts {
-        joined.extend_from_slice(part.as_bytes());
+        joined.extend_from_slice_copy(part.as_bytes());
         joined.push(separator);
     }
     joined.pop();

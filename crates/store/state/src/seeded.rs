@@ -18,7 +18,7 @@ pub enum Bug {
     UnconfirmedRead,
     /// A read uses a confirmation that began before the read.
     SharedConfirmation,
-    /// A member that led when it ended leads again when it starts, and does not know what it had
+    /// A leader confirms a read with what it has applied. After a start, that is less than it had
     /// committed.
     LeaderRestored,
     /// A follower gets the rest of a purged range as if nothing were missing.

@@ -28,7 +28,7 @@ pub(crate) fn chain_id(layers: &[Layer]) -> Option<String> {
 
 fn above(below: &str, layer: &Layer) -> String {
     let digest = Sha256::digest(format!("{below} {}", layer.diff_id));
-    format!("sha256:{digest:x}")
+    format!("sha256:{}", hex::encode(digest))
 }
 
 /// Makes the snapshots that are missing.
@@ -149,6 +149,9 @@ mod tests {
         assert_eq!(one, format!("sha256:{}", "a".repeat(64)));
         let text = format!("{one} sha256:{}", "b".repeat(64));
         let both = chain_id(&[layer('a'), layer('b')]).unwrap();
-        assert_eq!(both, format!("sha256:{:x}", Sha256::digest(text)));
+        assert_eq!(
+            both,
+            format!("sha256:{}", hex::encode(Sha256::digest(text)))
+        );
     }
 }

@@ -93,6 +93,7 @@ pub(super) async fn start(
     daemon
         .call(client.start_container(&made.id, None))
         .await
+        .map(drop)
         .map_err(judge)
 }
 

@@ -93,7 +93,6 @@ impl Cluster {
 
     /// A [survey](Self::survey) at once, and another after changes. They are made on threads of their
     /// own until the stream is dropped. Call it inside a tokio runtime.
-    #[must_use]
     #[deprecated(note = "use `pontoon why -o json`")]
     pub fn surveys(&self, namespace: &str) -> LocalBoxStream<'static, Result<Survey, Error>> {
         findings::surveys(self, namespace, Default::default())

@@ -29,7 +29,6 @@ pub async fn survey(cluster: &Cluster, namespace: &str) -> Result<Survey, Error>
 }
 
 /// A [`survey`] at once, and another after changes. Call it inside a tokio runtime.
-#[must_use]
 pub fn surveys(
     cluster: &Cluster,
     namespace: &str,

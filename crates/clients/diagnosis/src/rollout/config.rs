@@ -68,5 +68,5 @@ fn digest(source: &Object) -> Option<String> {
         Body::Secret(it) => json!([it.uid, it.spec.data, null]),
         _ => return None,
     };
-    Some(format!("{:.16x}", Sha256::digest(content.to_string())))
+    Some(hex::encode(&Sha256::digest(content.to_string())[..8]))
 }

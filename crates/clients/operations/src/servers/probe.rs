@@ -13,6 +13,7 @@ pub(super) async fn clock(api: &str) -> Option<i64> {
 
 /// The certificate is not verified, because a wrong clock would fail that. No credential is sent.
 pub async fn ask(server: &str) -> reqwest::Result<Response> {
+    #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
     let _ = rustls::crypto::ring::default_provider().install_default();
     let client = Client::builder()
         .tls_danger_accept_invalid_certs(true)

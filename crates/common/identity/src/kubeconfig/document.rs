@@ -31,8 +31,9 @@ impl Document {
         if lines.all(|line| matches!(line, "" | "---") || line.starts_with('#')) {
             return Ok(Self::default());
         }
-        let mut document: Self =
-            serde_saphyr::from_str(&text).map_err(|error| malformed(error.to_string()))?;
+        let options = serde_saphyr::options! { coerce_quoted_scalars: true };
+        let mut document: Self = serde_saphyr::from_str_with_options(&text, options)
+            .map_err(|error| malformed(error.to_string()))?;
         let current = document.current_context.take();
         document.current_context = current.filter(|name| !name.is_empty());
         Ok(document)

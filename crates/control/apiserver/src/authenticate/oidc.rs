@@ -54,7 +54,7 @@ impl Oidc {
         let url = Url::parse(&provider.issuer).map_err(|_| wrong())?;
         let local = matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
         // The library takes its cryptography from the process.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let _ = pontoon_trust::internal::provider().install_default();
         let builder = Client::builder().timeout(OIDC_TIMEOUT);
         let mut builder = match url.scheme() {
             "https" => builder.https_only(true),

@@ -45,7 +45,7 @@ impl Costly {
 /// False when the counter is at zero already.
 fn count_down(counter: &AtomicUsize) -> bool {
     counter
-        .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1))
+        .try_update(Relaxed, Relaxed, |left| left.checked_sub(1))
         .is_ok()
 }
 

@@ -82,10 +82,11 @@ impl Caller {
     /// unencrypted and a request may hold a password.
     pub(super) fn content(&self, sent: &impl Serialize) -> Content {
         Content(self.request.map_or(0, |request| {
-            let mut digest = Sha256::new_with_prefix(request);
+            let mut digest = digest_io::IoWrapper(Sha256::new_with_prefix(request));
             serde_json::to_writer(&mut digest, sent).expect("what was sent as JSON is JSON");
             u64::from_be_bytes(
                 *digest
+                    .0
                     .finalize()
                     .first_chunk()
                     .expect("SHA-256 gives 32 bytes"),

@@ -140,9 +140,10 @@ impl Leader<'_> {
             needed: snapshots(&series.entries),
             percent: percent(&series.damage),
             prunes: run.prunes && !is_read(view, path),
-            master_key: Some(series.master_key)
-                .filter(|_| !series.is_removed)
-                .unwrap_or_default(),
+            master_key: match series.is_removed {
+                true => Default::default(),
+                false => series.master_key,
+            },
         }
     }
 

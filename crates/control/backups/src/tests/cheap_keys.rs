@@ -22,7 +22,7 @@ pub(super) async fn prepare(at: &Target, name: &str, passphrase: &str) {
         let lacks = |kind| store.list(kind).is_ok_and(|files| files.is_empty());
         let kinds = [FileKind::Key, FileKind::Config, FileKind::Snapshot];
         if kinds.into_iter().all(lacks) {
-            let name = format!("{:x}", Sha256::digest(&file));
+            let name = hex::encode(Sha256::digest(&file));
             // The creation meets the same fault, and reports it.
             let _ = store.write(FileKind::Key, &name, file.into());
         }

@@ -246,7 +246,7 @@ fn wake_node(view: &View, node: &str, wake: &mut dyn FnMut(Key)) {
 
 /// A label value for a text of any length.
 fn label(text: &str) -> String {
-    format!("{:.32x}", Sha256::digest(text))
+    hex::encode(&Sha256::digest(text)[..16])
 }
 
 impl Disk {
@@ -290,7 +290,7 @@ impl Disk {
             "apiVersion": "storage.k8s.io/v1",
             "kind": "VolumeAttachment",
             "metadata": {
-                "name": format!("csi-{digest:x}"),
+                "name": format!("csi-{}", hex::encode(digest)),
                 "labels": {VOLUME: label(&self.unique_name()), NODE: label(node)},
                 "annotations": {VOLUME: self.unique_name()},
             },

@@ -254,7 +254,7 @@ fn name_of(node: &str, event: &Value, is_combined: bool) -> String {
         hash.update([0]);
     }
     hash.update(node.as_bytes());
-    let hex = format!("{:x}", hash.finalize());
+    let hex = hex::encode(hash.finalize());
     let stem: String = involved["name"]
         .as_str()
         .unwrap_or("event")

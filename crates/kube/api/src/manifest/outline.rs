@@ -52,16 +52,16 @@ fn of_yaml(text: &str, lines_before: usize) -> Vec<Outline> {
 
 fn token(event: Event<'_>) -> Option<Token> {
     Some(match event {
-        Event::Scalar(text, ScalarStyle::Plain, ..)
-            if matches!(&*text, "" | "~" | "null" | "Null" | "NULL") =>
-        {
-            Token::Null
-        }
-        Event::Scalar(text, ..) => Token::Scalar(text.into_owned()),
-        Event::Alias(..) => Token::Null,
-        Event::MappingStart(..) => Token::Map,
-        Event::SequenceStart(..) => Token::List,
-        Event::MappingEnd | Event::SequenceEnd => Token::End,
+        Event::Scalar {
+            value: text,
+            style: ScalarStyle::Plain { .. },
+            ..
+        } if matches!(&*text, "" | "~" | "null" | "Null" | "NULL") => Token::Null,
+        Event::Scalar { value: text, .. } => Token::Scalar(text.into_owned()),
+        Event::Alias { .. } => Token::Null,
+        Event::MappingStart { .. } => Token::Map,
+        Event::SequenceStart { .. } => Token::List,
+        Event::MappingEnd { .. } | Event::SequenceEnd { .. } => Token::End,
         _ => return None,
     })
 }

@@ -147,7 +147,11 @@ impl Traffic {
             return *address;
         }
         let (chain, key) = self.certify(&["*.pod.test"]);
-        let config = rustls::ServerConfig::builder()
+        #[expect(deprecated, reason = "ring has no post-quantum key exchange")]
+        let provider = rustls::crypto::ring::default_provider().into();
+        let config = rustls::ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .unwrap()
             .with_no_client_auth()
             .with_single_cert(
                 vec![CertificateDer::from_pem_slice(chain.as_bytes()).unwrap()],

@@ -56,8 +56,8 @@ pub(crate) async fn link(
     let Some((published, links)) = places(own).await else {
         return Ok(());
     };
-    let id = Sha256::digest(format!("{}/{container}/{attempt}", pod.uid));
-    let stem = format!("{}_{}_{container}-{id:x}", pod.name, pod.namespace);
+    let id = hex::encode(Sha256::digest(format!("{}/{container}/{attempt}", pod.uid)));
+    let stem = format!("{}_{}_{container}-{id}", pod.name, pod.namespace);
     let log = crate::pods::container::log_path(&published, container, attempt);
     let linked = fs::symlink(log, links.join(format!("{stem:.STEM_BYTES$}.log"))).await;
     unless(io::ErrorKind::AlreadyExists, linked)

@@ -43,12 +43,11 @@ async fn dial_as(
     version: &'static SupportedProtocolVersion,
     protocol: &str,
 ) -> std::io::Result<TlsStream<TcpStream>> {
-    let mut config =
-        ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
-            .with_protocol_versions(&[version])
-            .unwrap()
-            .with_root_certificates(roots(trusted))
-            .with_no_client_auth();
+    let mut config = ClientConfig::builder_with_provider(tls::provider().into())
+        .with_protocol_versions(&[version])
+        .unwrap()
+        .with_root_certificates(roots(trusted))
+        .with_no_client_auth();
     config.alpn_protocols = vec![protocol.into()];
     let name = ServerName::try_from(name).unwrap();
     TlsConnector::from(Arc::new(config))
@@ -191,7 +190,7 @@ async fn only_gateway_api_needs_the_server_name_to_fit_the_host() {
 #[tokio::test]
 async fn a_rule_names_its_pods_checks_them_and_shows_its_certificate() {
     let [server, client] = ["pod.test", "gateway.test"].map(certificate);
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls::provider());
     let verifier =
         WebPkiClientVerifier::builder_with_provider(roots(&client).into(), provider.clone());
     let config = ServerConfig::builder_with_provider(provider)

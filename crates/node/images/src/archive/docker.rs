@@ -129,6 +129,6 @@ async fn sum(pieces: &Pieces, piece: Piece) -> Result<(Digest, Vec<u8>), Archive
 }
 
 fn digest(sum: Sha256) -> Result<Digest, ArchiveError> {
-    let text = format!("sha256:{:x}", sum.finalize());
+    let text = format!("sha256:{}", hex::encode(sum.finalize()));
     text.parse().or_else(|error| content(format!("{error}")))
 }

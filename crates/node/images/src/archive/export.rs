@@ -114,7 +114,7 @@ fn blob<L: Library>(library: Arc<L>, digest: Digest, size: u64) -> ImageArchive 
         let (library, digest) = (Arc::clone(&library), digest.clone());
         async move {
             if offset == size {
-                return match format!("{:x}", sum.finalize()) == digest.hex() {
+                return match hex::encode(sum.finalize()) == digest.hex() {
                     true => Ok(None),
                     false => Err(io::Error::other(format!(
                         "blob {digest} is damaged on this node"

@@ -105,7 +105,9 @@ impl Target {
             .read(true)
             .write(true)
             .open(self.path())?;
-        self.written = io::copy(&mut file, &mut self.sum)?;
+        let mut sum = digest_io::IoWrapper(mem::take(&mut self.sum));
+        self.written = io::copy(&mut file, &mut sum)?;
+        self.sum = sum.0;
         if self.written > self.size {
             file = File::create(self.path())?;
             self.written = 0;
@@ -138,7 +140,10 @@ impl Target {
         let Some(file) = self.file.take() else {
             return Ok(());
         };
-        let sum = format!("sha256:{:x}", mem::take(&mut self.sum).finalize());
+        let sum = format!(
+            "sha256:{}",
+            hex::encode(mem::take(&mut self.sum).finalize())
+        );
         let message = if self.written != self.size {
             format!("it has {} bytes instead of {}", self.written, self.size)
         } else if sum != self.digest.as_str() {

@@ -122,7 +122,7 @@ pub fn fill(
     }
     tree.finish()?;
     let sum = members.finish()?.sum.finalize();
-    Ok(format!("sha256:{sum:x}"))
+    Ok(format!("sha256:{}", hex::encode(sum)))
 }
 
 /// The kind of an error, with what only the archive can cause made `InvalidData`.

@@ -20,7 +20,7 @@ pub struct Entry {
 /// A name can have characters that a file's name cannot.
 fn path(root: &Path, name: &str) -> PathBuf {
     let sum = Sha256::digest(name.as_bytes());
-    root.join("names").join(format!("{sum:x}"))
+    root.join("names").join(hex::encode(sum))
 }
 
 pub fn write(root: &Path, entry: &Entry) -> Result<(), LibraryError> {

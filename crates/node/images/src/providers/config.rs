@@ -125,7 +125,7 @@ fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
 fn entries(file: &Path) -> Result<Vec<Entry>, ConfigError> {
     let bytes: Vec<u8> = fs::read(file).map_err(ConfigError::Unreadable)?;
     // The lines around a mistake can have secrets.
-    let options = serde_saphyr::options! { with_snippet: false };
+    let options = serde_saphyr::options! { with_snippet: false, coerce_quoted_scalars: true };
     let read = serde_saphyr::from_slice_with_options(&bytes, options);
     let file: File = read.map_err(Box::new)?;
     if file.kind != "CredentialProviderConfig" {

@@ -58,7 +58,7 @@ impl Place {
 /// Gives each header its checksum, so that a changed one is read further.
 fn with_checksums(input: &[u8]) -> Vec<u8> {
     let mut bytes = input.to_vec();
-    for block in bytes.chunks_exact_mut(512) {
+    for block in bytes.as_chunks_mut::<512>().0 {
         if block[257..].starts_with(b"ustar") {
             block[148..156].fill(b' ');
             let sum: u32 = block.iter().map(|byte| u32::from(*byte)).sum();

@@ -19,7 +19,6 @@ pub(super) const FORBIDDEN: &str = "forbidden";
 
 /// Makes the namespaces, says so on standard output, and waits to be killed. To be called first in `main`, by a process
 /// without other threads, with the command that [`super::Options::holder_command`] names.
-#[must_use]
 pub fn holder_main() -> ExitCode {
     let word = match make() {
         Ok(()) => READY.to_owned(),

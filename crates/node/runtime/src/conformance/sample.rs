@@ -236,7 +236,7 @@ impl Layout {
 
     /// Stores a blob once; returns its descriptor.
     fn blob(&mut self, kind: &str, contents: &[u8]) -> io::Result<Value> {
-        let hex = format!("{:x}", Sha256::digest(contents));
+        let hex = hex::encode(Sha256::digest(contents));
         if !self.written.contains(&hex) {
             let name = format!("blobs/sha256/{hex}");
             add(&mut self.archive, EntryType::Regular, name, 0o644, contents)?;

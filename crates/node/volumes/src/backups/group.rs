@@ -85,10 +85,10 @@ impl Group {
         let _cancel = self.cancelled.clone().drop_guard();
         let mut jobs = Vec::new();
         let work = async {
-            for other in 0..self.members.len() {
-                jobs.push(match other == member {
+            for (place, other) in self.members.iter().enumerate() {
+                jobs.push(match place == member {
                     true => job.clone(),
-                    false => self.members[other].begin().await?,
+                    false => other.begin().await?,
                 });
             }
             self.supervise(jobs.clone()).await

@@ -129,6 +129,6 @@ impl Records {
 
     fn file(&self, record: &Record) -> PathBuf {
         let digest = Sha256::digest(record.place.target.as_os_str().as_encoded_bytes());
-        self.directory.join(format!("{digest:x}.json"))
+        self.directory.join(format!("{}.json", hex::encode(digest)))
     }
 }

@@ -58,7 +58,7 @@ impl<'a> Source<'a> {
         };
         let (driver, handle, bound) = if let Some(inline) = &volume.csi {
             let digest = Sha256::digest(format!("{}{}", owner.uid, volume.name));
-            (&inline.driver, format!("csi-{digest:x}"), None)
+            (&inline.driver, format!("csi-{}", hex::encode(digest)), None)
         } else {
             let claim = volume::claim_name(pod, volume)?;
             let (claim, found) = claims::bound(pod, &current.references, volume, &claim).ok()?;
@@ -105,9 +105,9 @@ impl<'a> Source<'a> {
             &self.owner.uid,
         );
         let home = shared.join(format!(
-            "{}/{:x}",
+            "{}/{}",
             self.driver,
-            Sha256::digest(&self.handle)
+            hex::encode(Sha256::digest(&self.handle))
         ));
         let target = if self.usage.block {
             shared.join(format!("volumeDevices/publish/{name}/{uid}"))

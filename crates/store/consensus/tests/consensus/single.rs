@@ -191,7 +191,7 @@ async fn child_that_writes_until_it_is_killed() {
     let writers = (0..8).map(|writer| {
         let (replica, round) = (replica.clone(), round.clone());
         async move {
-            for n in 0.. {
+            for n in 0..=i32::MAX {
                 let name = format!("r{round}-{writer}-{n}");
                 commit(&replica, put(&name, "v")).await;
                 println!("acknowledged {name}");

@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Most transactions have so few writes that this needs no allocation.
-type PerWrite<T> = SmallVec<[T; 4]>;
+type PerWrite<T> = SmallVec<T, 4>;
 
 impl<K: Kv> Stage<'_, K> {
     pub(super) fn transact(&mut self, transaction: &Transaction, term: Term) -> Outcome {

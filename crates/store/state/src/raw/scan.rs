@@ -26,7 +26,7 @@ fn string_length(json: &[u8]) -> Option<usize> {
     let mut at = 1;
     loop {
         let rest = json.get(at..)?;
-        if let Some(lanes) = rest.first_chunk().copied().map(u8x16::new) {
+        if let Some(lanes) = rest.first_chunk().copied().map(u8x16::from_array) {
             let marks = mask(lanes, b'"') | mask(lanes, b'\\');
             if marks == 0 {
                 at += 16;
@@ -71,9 +71,9 @@ impl Scanner {
     fn end_in(&mut self, block: &[u8; BLOCK]) -> Option<usize> {
         let [mut quotes, mut backslashes, mut opening, mut closing] = [0_u64; 4];
         for (number, lanes) in block.as_chunks().0.iter().enumerate() {
-            let (lanes, shift) = (u8x16::new(*lanes), 16 * number);
+            let (lanes, shift) = (u8x16::from_array(*lanes), 16 * number);
             // This bit is all that tells `[]` from `{}`.
-            let brackets = lanes | u8x16::new([0x20; 16]);
+            let brackets = lanes | u8x16::from_array([0x20; 16]);
             quotes |= mask(lanes, b'"') << shift;
             backslashes |= mask(lanes, b'\\') << shift;
             opening |= mask(brackets, b'{') << shift;
@@ -99,7 +99,7 @@ impl Scanner {
         let mut escaped = std::mem::take(&mut self.is_escaped);
         backslashes &= !escaped;
         while backslashes != 0 {
-            let first = backslashes & backslashes.wrapping_neg();
+            let first = backslashes.isolate_lowest_one();
             escaped |= first << 1;
             self.is_escaped = first >> (BLOCK - 1);
             backslashes &= !(first | first << 1);
@@ -118,6 +118,5 @@ impl Scanner {
 
 /// A bit for each lane that has this byte.
 fn mask(lanes: u8x16, byte: u8) -> u64 {
-    let found = lanes.cmp_eq(u8x16::new([byte; 16])).move_mask();
-    found.cast_unsigned().into()
+    lanes.simd_eq(u8x16::splat(byte)).to_bitmask().into()
 }

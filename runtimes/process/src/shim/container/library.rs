@@ -171,11 +171,12 @@ fn explain(error: &InitProcessError, description: &Spec) -> StartFailure {
     }
 }
 
-/// Changes what libcontainer is told, because [`LastSteps`] has the environment and the filter.
+/// Changes what libcontainer is told, because [`LastSteps`] has the environment, the terminal and the filter.
 fn leave_last_steps(process: &mut Process, program: &Program) {
     // Without HOME it would ask the C library, which loads modules from the container's files
     // (CVE-2019-14271).
     process.set_env(Some(vec!["HOME=/".to_owned()]));
+    process.set_terminal(Some(false));
     if program.seccomp.is_none() || process.no_new_privileges() == Some(true) {
         return;
     }

@@ -189,10 +189,8 @@ pub(super) fn attach(
     find_or_make(&root, &inside, true).map(drop).step(what)
 }
 
-/// Gives two links the names that they have with runc, and directories the mode. No volume is there
-/// yet.
+/// Gives two links the names that they have with runc. No volume is there yet.
 fn complete_dev(dev: &Path, process: &Process) -> io::Result<()> {
-    close_directories(dev)?;
     if dev.join("kcore").is_symlink() {
         fs::rename(dev.join("kcore"), dev.join("core"))?;
     }
@@ -201,18 +199,6 @@ fn complete_dev(dev: &Path, process: &Process) -> io::Result<()> {
         Some(true) => symlink("pts/0", dev.join("console")),
         _ => Ok(()),
     }
-}
-
-/// libcontainer makes the directories of a privileged container's devices writable for everybody.
-fn close_directories(parent: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(parent)? {
-        let entry = entry?;
-        if entry.file_type()?.is_dir() && entry.metadata()?.permissions().mode() & 0o7777 == 0o777 {
-            fs::set_permissions(entry.path(), Permissions::from_mode(0o755))?;
-            close_directories(&entry.path())?;
-        }
-    }
-    Ok(())
 }
 
 fn attach_one(path: &Path, root: &Root, mut mount: Mount, tree: &OwnedFd) -> io::Result<()> {
@@ -224,7 +210,7 @@ fn attach_one(path: &Path, root: &Root, mut mount: Mount, tree: &OwnedFd) -> io:
     // A volume must not stand in for files of the kernel (CVE-2019-16884).
     mount.set_destination(Path::new("/").join(&inside));
     let judge = libcontainer::rootfs::Mount::new();
-    let judged = judge.check_proc_mount(path, &mount);
+    let judged = judge.check_proc_mount(path, &path.join(&inside), &mount, Some(tree.as_fd()));
     judged.map_err(|error| io::Error::other(error.to_string()))?;
     let is_directory = is_directory(tree)?;
     let place = find_or_make(root, &inside, is_directory)?;

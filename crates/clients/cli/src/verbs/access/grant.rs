@@ -71,7 +71,7 @@ impl GrantArgs {
                 "--ttl: a certificate lasts from 10m to 365d",
             ));
         }
-        let namespace = Some(session.namespace.as_str()).filter(|_| !self.all_namespaces);
+        let namespace = (!self.all_namespaces).then_some(session.namespace.as_str());
         self.refuse_foreign_files()?;
         let objects = Box::pin(self.objects(namespace, session)).await?;
         let apply = |dry_run| {

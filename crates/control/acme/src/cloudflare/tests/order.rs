@@ -91,7 +91,7 @@ async fn name_server(account: Arc<Mutex<Account>>) -> SocketAddr {
                 .filter(|it| it["name"] == name.to_ascii().trim_end_matches('.'))
             {
                 let text = record["content"].as_str().unwrap().trim_matches('"');
-                let text = RData::TXT(TXT::new(vec![text.to_owned()]));
+                let text = RData::TXT(TXT::try_new([text.as_bytes()].into_iter()).unwrap());
                 answer.add_answer(Record::from_rdata(name.clone(), 0, text));
             }
             socket

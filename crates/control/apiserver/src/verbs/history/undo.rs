@@ -342,6 +342,6 @@ fn answer<'s>(
     answer
         .warnings
         .extend(warnings.into_iter().take(HISTORY_OBJECTS_LISTED));
-    answer.digest = format!("{:x}", digest.finalize());
+    answer.digest = hex::encode(digest.finalize());
     answer
 }

@@ -212,8 +212,8 @@ fn hold_attachment(
         ))
     };
     let name = format!(
-        "csi-{:x}",
-        Sha256::digest(format!("{handle}{driver}{node}"))
+        "csi-{}",
+        hex::encode(Sha256::digest(format!("{handle}{driver}{node}")))
     );
     let attachment = view
         .get(&Key::of::<VolumeAttachment>("", &name))

@@ -131,7 +131,7 @@ impl Driver {
         if image == "host" {
             return Err(ContainerError::HostImage);
         }
-        let name = format!("image-{:.32x}", Sha256::digest(image));
+        let name = format!("image-{}", hex::encode(&Sha256::digest(image)[..16]));
         let _turn = self.volumes_turn.lock().await;
         Ok(self
             .view

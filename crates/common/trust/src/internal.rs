@@ -1,0 +1,3 @@
+//! What other crates of Pontoon need, and no release promises.
+
+pub use crate::provider::provider;
