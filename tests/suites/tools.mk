@@ -58,7 +58,7 @@ $(TARGET)/nextest-tool/bin/cargo-nextest: | needs-compiler
 
 # Unoptimised, it compiles in some minutes. A newer Rust may need a newer version, for rustdoc's format.
 $(TARGET)/semver/bin/cargo-semver-checks:
-	$(CARGO) install --locked --debug --root $(TARGET)/semver cargo-semver-checks@^0.51 \
+	$(CARGO) install --locked --debug --root $(TARGET)/semver cargo-semver-checks@^0.52 \
 	  --config 'profile.dev.package."*".opt-level=0' --config 'profile.dev.package."*".debug-assertions=false'
 
 .PHONY: nextest core-clients venv selenium grpcurl clients
