@@ -1,9 +1,9 @@
 //! Calls to Docker. Each has a deadline, and ends as soon as Docker is known to be away.
 
+use bollard::Docker;
 use bollard::errors::Error;
 use bollard::models::{ContainerCreateBody, ContainerCreateResponse, ContainerInspectResponse};
 use bollard::query_parameters::{CreateContainerOptions, RemoveContainerOptions};
-use bollard::{API_DEFAULT_VERSION, Docker};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
@@ -323,14 +323,10 @@ impl Daemon {
             .map_err(CallError::gone)
     }
 
-    /// bollard keeps no connections, and names no version in its paths: Docker uses its own.
+    /// bollard keeps no connections. Made from a URL, it names no version in its paths: Docker uses its own.
     fn client(&self) -> Result<Docker, CallError> {
-        let socket = self.socket.to_string_lossy();
-        Ok(Docker::connect_with_unix(
-            &socket,
-            LOAD_WAIT.as_secs(),
-            API_DEFAULT_VERSION,
-        )?)
+        let host = format!("unix://{}", self.socket.display());
+        Ok(Docker::connect_with_host(&host)?.with_timeout(LOAD_WAIT))
     }
 }
 

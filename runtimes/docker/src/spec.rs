@@ -3,10 +3,13 @@
 use pontoon_runtime::cgroup::{quota_micros, shares};
 use pontoon_runtime::runc::account::Account;
 use pontoon_runtime::runc::volumes::Shown;
-use pontoon_runtime::{AppArmor, ContainerSpec, Device, ProcessScope, SandboxSpec, StartOptions};
+use pontoon_runtime::{
+    AppArmor, ContainerSpec, Device, ProcessScope, SandboxId, SandboxSpec, StartOptions,
+};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+use crate::daemon::Facts;
 use crate::limits::KEPT_LOG_BYTES;
 use crate::pause;
 
@@ -38,7 +41,22 @@ pub(crate) struct Plan<'a> {
 }
 
 /// The pause container of a pod. It has no rights.
-pub(crate) fn sandbox(instance: &str, pod: &SandboxSpec, may_protect: bool) -> Value {
+/// `holder` is the sandbox of another pod whose network it shares.
+pub(crate) fn sandbox(
+    instance: &str,
+    pod: &SandboxSpec,
+    facts: &Facts,
+    holder: Option<&SandboxId>,
+) -> Value {
+    let (network, hostname) = match (holder, &pod.netns) {
+        // Docker refuses a host name here, and gives that of the other container.
+        (Some(holder), _) => (format!("container:{holder}"), ""),
+        (None, Some(_)) => ("none".to_owned(), &*pod.hostname),
+        (None, None) => ("host".to_owned(), &*pod.hostname),
+    };
+    // It still gets a namespace with loopback. The hook is a quarter of a pod's start.
+    let has_own_files = pod.hosts.is_some() && pod.resolv_conf.is_some();
+    let skips_hook = facts.has_network_hook && network == "none" && has_own_files;
     // A filter takes much of the time of its start. It needs one only where containers see it: one
     // that may trace could make its calls through it.
     let is_hidden = pod.processes != ProcessScope::Pod;
@@ -51,17 +69,18 @@ pub(crate) fn sandbox(instance: &str, pod: &SandboxSpec, may_protect: bool) -> V
         "Image": pause::IMAGE,
         "Entrypoint": ["/pause"],
         "User": "65534:65534",
-        "Hostname": pod.hostname,
+        "Hostname": hostname,
+        "NetworkDisabled": skips_hook,
         "Labels": labels(instance, pod, "POD"),
         "HostConfig": {
-            "NetworkMode": if pod.netns.is_some() { "none" } else { "host" },
+            "NetworkMode": network,
             "IpcMode": "shareable",
             "Init": false,
             "CapDrop": ["ALL"],
             "ReadonlyRootfs": true,
             "SecurityOpt": security,
             "LogConfig": {"Type": "none"},
-            "OomScoreAdj": if may_protect { PAUSE_OOM_SCORE } else { 0 },
+            "OomScoreAdj": if facts.may_protect { PAUSE_OOM_SCORE } else { 0 },
         },
     })
 }

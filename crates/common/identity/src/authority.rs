@@ -381,7 +381,7 @@ pub fn node_request(name: &NodeName) -> Result<(String, String), IssueError> {
 /// # Errors
 /// See [`IssueError`].
 pub fn key_request(user: &str) -> Result<(String, String), IssueError> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut params = CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, user);
@@ -517,7 +517,7 @@ impl Authority {
     }
 
     fn issue(&self, params: &CertificateParams, chain: &str) -> Result<Credentials, IssueError> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = params.signed_by(&key, &self.issuer)?;
         Ok(Credentials::from_pem(
             "an issued certificate",
@@ -543,7 +543,7 @@ fn create(title: &str, now: Timestamp) -> Result<(String, KeyPair), IssueError> 
         KeyUsagePurpose::KeyCertSign,
         KeyUsagePurpose::CrlSign,
     ];
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     Ok((params.self_signed(&key)?.pem(), key))
 }
 

@@ -132,7 +132,7 @@ impl Attempt {
             .map(Identifier::Dns)
             .collect();
         let order = account.new_order(&NewOrder::new(&names)).await?;
-        let key = KeyPair::generate()?.serialize_pem();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?.serialize_pem();
         self.progress.order = Some(OpenOrder {
             url: order.url().to_owned(),
             key: key.clone(),

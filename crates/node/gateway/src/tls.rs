@@ -97,7 +97,7 @@ pub(crate) fn self_signed(
         params.custom_extensions.extend(authorization.map(|text| {
             rcgen::CustomExtension::new_acme_identifier(digest(&SHA256, text.as_bytes()).as_ref())
         }));
-        let key = rcgen::KeyPair::generate()?;
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let chain = vec![params.self_signed(&key)?.der().clone()];
         let key = any_supported_type(&PrivateKeyDer::Pkcs8(key.serialize_der().into()))?;
         Ok(Arc::new(CertifiedKey::new(chain, key)))

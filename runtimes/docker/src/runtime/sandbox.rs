@@ -111,20 +111,8 @@ impl Pod {
             let _turn = inner.pause.lock().await;
             pause::ensure(daemon).await?;
         }
-        let (pod, facts) = (&self.record.spec, daemon.facts()?);
-        let mut body = spec::sandbox(&inner.instance, pod, facts.may_protect);
-        if let Some(holder) = self.network_holder(inner) {
-            body["HostConfig"]["NetworkMode"] = format!("container:{holder}").into();
-            // Docker refuses a host name here, and gives that of the other container.
-            body["Hostname"] = "".into();
-        } else if facts.has_network_hook
-            && pod.netns.is_some()
-            && pod.hosts.is_some()
-            && pod.resolv_conf.is_some()
-        {
-            // It still gets a namespace with loopback. The hook is a quarter of a pod's start.
-            body["NetworkDisabled"] = true.into();
-        }
+        let (facts, holder) = (daemon.facts()?, self.network_holder(inner));
+        let body = spec::sandbox(&inner.instance, &self.record.spec, &facts, holder.as_ref());
         let made = daemon.create(name, &body, Removal::Forced).await?;
         let client = daemon.ready().await?;
         daemon.call(client.start_container(&made.id, None)).await?;

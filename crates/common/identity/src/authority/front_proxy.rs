@@ -34,7 +34,7 @@ impl Authorities {
 
         let mut client = leaf(NAME, None, lifetime::MACHINE, now);
         client.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = client.signed_by(&key, &Issuer::new(root, root_key))?;
         Ok((
             authority,

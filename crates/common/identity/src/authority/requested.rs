@@ -71,7 +71,10 @@ impl ClusterAuthority {
         // rcgen writes one organization at most, and each group of a user is one. So it makes a
         // draft, which gets the request's subject and key. The draft's key gives a new serial
         // number.
-        let draft = params.signed_by(&KeyPair::generate()?, &self.0.issuer)?;
+        let draft = params.signed_by(
+            &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
+            &self.0.issuer,
+        )?;
         let outer = members(draft.der());
         let mut fields = members(outer.first().copied().unwrap_or_default());
         // RFC 5280, 4.1.

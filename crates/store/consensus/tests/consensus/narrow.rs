@@ -162,7 +162,8 @@ async fn a_member_that_joins_votes_only_when_it_has_a_few_large_entries() {
         commit(members.at(1), large(1_000_000)).await;
     }
     let needed = members.at(1).inspect().last_log;
-    members.cuts.narrow(RATE);
+    // The first append only finds out that the new log is empty, and is as large as the others.
+    members.cuts.narrow(2 * RATE);
     members.add(2).await;
     wish(&members, 1, 2, Wish::Voter).await;
     let votes = async || {

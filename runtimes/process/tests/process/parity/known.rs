@@ -81,14 +81,6 @@ fn of_processes() -> Vec<Known> {
             "no signal is ignored; runc passes on a signal of the C library that containerd ignores",
             |it| it.is("status SigIgn", "0000000000000000", "0000000080000000"),
         ),
-        known(
-            true,
-            "an empty standard input is open only for reading; with runc also for writing",
-            |it| {
-                it.observer == "program"
-                    && it.is("descriptor 0", "20666 0:0 flags 0", "20666 0:0 flags 2")
-            },
-        ),
     ]
 }
 
