@@ -32,7 +32,7 @@ ifneq ($(word 2,$(if $(filter-out help demo build quick needs-%,$(MAKECMDGOALS))
 $(error The path of the clone or of CARGO_TARGET_DIR has a space. Move it to a path without one)
 endif
 
-include tests/suites/tools.mk tests/suites/suites.mk tests/benches/benches.mk
+include tests/suites/tools.mk tests/suites/suites.mk tests/benches/benches.mk tests/qualify/builds.mk
 
 .PHONY: help
 help:

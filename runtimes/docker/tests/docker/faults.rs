@@ -222,7 +222,10 @@ async fn an_image_that_an_earlier_release_loaded_into_docker_outlives_a_prune() 
     case.run(&Program::Forever).await;
 
     // The list does not depend on the library's copy being sound.
-    let blobs = case.subject.directory().join("state/images/loaded/blobs");
+    let blobs = case
+        .subject
+        .directory()
+        .join("state/images/loaded/library/blobs");
     fs::remove_file(blobs.join(first.digest.strip_prefix("sha256:").unwrap())).unwrap();
     let now = store.loaded().await.unwrap();
     assert!(now.iter().all(|it| images.contains(it)), "{now:?}");
