@@ -22,13 +22,22 @@ NEWEST_RELEASE = "57797c8"
 WIDENED_SINCE = {"ddb9ecc": ("Stated::next", "Compiled::depends_on")}
 
 
+def with_prereleases(lock: str, released: str) -> str:
+    """A lock file with the pre-releases of `released`. Their successors promise nothing, but Cargo would take them."""
+    start = "[[package]]\n"
+    prereleases = [it for it in released.split(start)[1:] if re.search(r'^version = "[\d.]+-', it, re.MULTILINE)]
+    names = tuple(it.splitlines(keepends=True)[0] for it in prereleases)
+    return start.join([it for it in lock.split(start) if not it.startswith(names)] + prereleases)
+
+
 def unpack(commit, source):
     """The released tree, with today's lock file and profiles: both trees share built libraries."""
     shutil.rmtree(source, ignore_errors=True)
     source.mkdir(parents=True)
     archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-    shutil.copy(ROOT / "Cargo.lock", source)
+    lock = source / "Cargo.lock"
+    lock.write_text(with_prereleases((ROOT / "Cargo.lock").read_text(), lock.read_text()))
     profiles = re.compile(r"^\[profile\..*\n(?:(?!\[).*\n)*", re.MULTILINE)
     manifest = profiles.sub("", (source / "Cargo.toml").read_text())
     manifest += "".join(profiles.findall((ROOT / "Cargo.toml").read_text()))

@@ -149,7 +149,8 @@ class Recipes(unittest.TestCase):
     def test_a_recipe_gets_its_options_and_can_call_make_test(self):
         clone = scratch(self)
         shutil.copytree(ROOT / "tests/suites", clone / "tests/suites")
-        (clone / "tests/benches").symlink_to(ROOT / "tests/benches")
+        for included in ("tests/benches", "tests/qualify"):
+            (clone / included).symlink_to(ROOT / included)
         (clone / "tests/suites/suites.toml").write_text(
             'core = {about = "the core", minutes = 1}\n'
             'drill = {about = "", minutes = 1, root = false, target = "drill", options = ["kills"]}'
