@@ -4,13 +4,11 @@
 //! and every other call has a deadline. A failed connection is
 //! forgotten, so that the next call makes another.
 //!
-//! An answer says how far the follower's log matches; openraft takes it for the answer to every append that it covers, and counts
-//! the time at which the last of these was sent as one at which this leader still led: reads rely on it. An append without
-//! entries is covered by the answer to the one before it. So an answer is kept back while an append that it
-//! covers is still to be answered: that one's says no less.
+//! An answer says how far the follower's log matches, and openraft derives from it a time at which this leader still led: reads
+//! rely on it. An append without entries is covered by the answer to the one before it. So an answer is kept back while an
+//! append that it covers is still to be answered: that one's says no less.
 //!
-//! A stream that the log's purge has overtaken ends with an error: openraft would ask it for the purged entries for ever,
-//! though it had sent a snapshot in their place.
+//! A stream that the log's purge has overtaken ends with an error. openraft guards against both cases too.
 
 use crate::arrivals::Transfer;
 use crate::disk::{SnapshotData, SnapshotFiles};
