@@ -128,6 +128,7 @@ async fn a_member_that_missed_the_log_catches_up_by_snapshot() {
         let write = put(&format!("k{}", n % 40), &n.to_string());
         last = Some(commit(members.at(leader), write).await);
     }
+    members.needs_snapshot(behind, leader).await;
     members.start(behind).await;
     members.reached(behind, last.unwrap()).await;
     assert!(

@@ -114,27 +114,19 @@ async fn a_leader_whose_disk_is_slow_hands_over_and_stays_when_all_are() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_snapshot_is_damaged_stops_and_does_not_start_on_it_again() {
-    let (mut members, [leader, behind, _]) = Members::three(snapshots_every(40, 10, brisk())).await;
+    // No snapshot becomes due by itself, so none replaces the damaged one.
+    let tuning = snapshots_every(1_000, 10, brisk());
+    let (mut members, [leader, behind, _]) = Members::three(tuning).await;
     members.write(leader, "before", "v").await;
     members.kill(behind).await;
-    for n in 0..100 {
+    for n in 0..30 {
         members.write(leader, &format!("k{n}"), "v").await;
     }
-    let snapshots = members.root(leader).join("snapshots");
-    let snapshot = until("the last snapshot", async || {
-        // One that became due while another was built begins only with a further entry.
-        members.write(leader, "more", "v").await;
-        // The next is due when so many entries have come.
-        let wanted = members.at(leader).applied_index().saturating_sub(39);
-        fs::read_dir(&snapshots).unwrap().find_map(|entry| {
-            let path = entry.unwrap().path();
-            let name = path.file_name()?.to_str()?.to_owned();
-            let index = name.strip_prefix("snapshot-")?.split('-').next()?;
-            (index.parse::<u64>().ok()? >= wanted).then_some(path)
-        })
-    })
-    .await;
-    let current = snapshot.join("CURRENT");
+    members.at(leader).snapshot().await.unwrap();
+    members.needs_snapshot(behind, leader).await;
+    let mut snapshots = fs::read_dir(members.root(leader).join("snapshots")).unwrap();
+    let current = snapshots.next().unwrap().unwrap().path().join("CURRENT");
+    assert!(snapshots.next().is_none());
     let mut content = fs::read(&current).unwrap();
     content[3] ^= 1;
     fs::write(&current, content).unwrap();

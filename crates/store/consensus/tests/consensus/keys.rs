@@ -130,6 +130,7 @@ async fn who_was_down_during_a_rotation_or_comes_later_gets_the_keys_before_the_
     settled(&members, 2).await;
     // The log that it would need is gone.
     write(&members, leader, 10..120).await;
+    members.needs_snapshot(away, leader).await;
     members.start(away).await;
     members.agree().await;
     assert!(members.installed_snapshot(away), "it came by snapshot");

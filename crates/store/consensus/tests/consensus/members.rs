@@ -15,7 +15,7 @@ use pontoon_identity::{
 use pontoon_state::{
     Command, Entry, Key, Leadership, Machine, Replica as _, Transaction, encode, invariant,
 };
-use pontoon_storage::{DataDir, Identity, OpenError, StateStore};
+use pontoon_storage::{DataDir, Identity, OpenError, Position, StateStore};
 use pontoon_types::{Revision, Term};
 use pontoon_world::World;
 use std::collections::BTreeMap;
@@ -374,6 +374,17 @@ impl Members {
 
     pub async fn reached(&self, id: u64, revision: Revision) {
         in_time(self.at(id).reached(revision)).await.unwrap();
+    }
+
+    /// Waits until the leader has purged the entry that a stopped member needs next. Raft puts a
+    /// purge off while it tries to send that entry, so a member that returns early gets the log.
+    pub async fn needs_snapshot(&self, id: u64, leader: u64) {
+        let index = |position: Option<Position>| position.map(|it| it.index);
+        let last = index(self.disk(id).unwrap().log.last());
+        until("the leader purges its log", async || {
+            index(self.at(leader).inspect().purged) > last
+        })
+        .await;
     }
 
     /// Whether a snapshot that it did not make is what its state came from.

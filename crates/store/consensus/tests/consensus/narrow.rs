@@ -146,6 +146,7 @@ async fn a_snapshot_that_needs_longer_than_a_ping_may_take_arrives() {
     for number in 0..100 {
         last = commit(members.at(leader), put("small", &number.to_string())).await;
     }
+    members.needs_snapshot(behind, leader).await;
     members.cuts.narrow(RATE);
     members.start(behind).await;
     in_time(members.reached(behind, last)).await;
