@@ -132,8 +132,13 @@ pub(super) fn kill_together(container: &Group) {
     if let Some((hierarchy, directory)) = container.directory_of("memory")
         && hierarchy.unified
     {
-        // Kernels before 4.19 lack the file, and kill one process.
-        let _ = fs::write(directory.join("memory.oom.group"), "1");
+        // A container that has just ended has no cgroup.
+        if let Err(error) = fs::write(directory.join("memory.oom.group"), "1")
+            && error.kind() != ErrorKind::NotFound
+        {
+            let cgroup = directory.display();
+            tracing::warn!(%cgroup, %error, "memory.oom.group is not set, so an OOM kill may end only one process");
+        }
     }
 }
 
