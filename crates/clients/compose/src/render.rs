@@ -137,6 +137,8 @@ struct Renderer<'a> {
     index: index::Index<'a>,
     /// The mounts that each drafted service has for a VOLUME.
     image_mounts: BTreeMap<&'a str, Vec<anonymous::ImageVolume>>,
+    /// The name that Docker gives the volume of each PVC that is mounted.
+    docker_volumes: BTreeMap<String, String>,
     published: ports::Published<'a>,
     /// The services that have a readiness probe.
     probed: BTreeSet<&'a str>,
@@ -189,6 +191,7 @@ pub fn render(
         out: Manifests::default(),
         positions: BTreeMap::new(),
         image_mounts: BTreeMap::new(),
+        docker_volumes: BTreeMap::new(),
         budget: Budget::new(model.input_bytes, RENDERED_PER_BYTE, model.most_bytes),
         index: index::Index::of(&model.root),
         published: BTreeMap::new(),

@@ -62,6 +62,19 @@ impl Renderer<'_> {
         Ok(name)
     }
 
+    /// Refuses a second spelling of a volume. Docker has two volumes for `shared_db` and `shared-db`.
+    pub(super) fn check_spelling(&mut self, key: &str, volume: &Node, claim: &str) -> Result<()> {
+        let name = docker_volume_name(self.model, key, volume)?;
+        let first = self.docker_volumes.entry(claim.to_owned());
+        let first = first.or_insert_with(|| name.clone());
+        if *first != name && label(first) == label(&name) {
+            return volume.refuse(format!(
+                "the volumes {first} and {name} would both be the PVC {claim}; rename one"
+            ));
+        }
+        Ok(())
+    }
+
     pub(super) fn note_named(&mut self, claim: &str, name: &str, from: &Node, is_external: bool) {
         if !self.target.claims.contains(claim) {
             let (name, at) = (name.to_owned(), from.at.clone());

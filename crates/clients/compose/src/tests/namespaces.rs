@@ -112,6 +112,28 @@ fn a_volume_with_a_name_does_not_become_a_second_one() {
 }
 
 #[test]
+fn two_spellings_of_a_volume_do_not_become_one_pvc() {
+    let convert = |one: &str, other: &str| {
+        let volumes = format!("volumes: {{one: {{{one}}}, other: {{{other}}}}}");
+        Files(&[]).convert("volumes: ['one:/a', 'other:/b']", &volumes, None)
+    };
+    for (one, other) in [
+        ("", ""),
+        ("external: true, ", ""),
+        ("", "external: true, "),
+        ("external: true, ", "external: true, "),
+    ] {
+        let first = format!("{one}name: shared_db");
+        let refusal = convert(&first, &format!("{other}name: shared-db")).unwrap_err();
+        assert!(
+            refusal.to_string().contains("both be the PVC shared-db"),
+            "{refusal}"
+        );
+        convert(&first, &format!("{other}name: shared_db")).unwrap();
+    }
+}
+
+#[test]
 fn an_external_volume_finds_the_one_that_the_project_made() {
     let text = SHOP.replace("data: {}", "data: {external: true, name: shop_data}");
     let target = Target {
