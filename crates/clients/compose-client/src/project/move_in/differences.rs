@@ -7,6 +7,7 @@ use super::processes::data_path;
 use super::transfers::Plan;
 use pontoon_compose::{Remark, internal::ServiceFootprint};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 const ALIGN: &str =
     "make the files say what Docker runs. `sudo -E` keeps your variables and your ~";
@@ -56,7 +57,7 @@ impl Plan<'_> {
                 it.volume.name == own.name && (own.is_anonymous() || it.claim.as_deref() == claim)
             })
         {
-            return None;
+            return other_part(service, container, mount).filter(|_| !own.is_anonymous());
         }
         let (source, path) = (
             engine.source(mount),
@@ -130,6 +131,27 @@ impl Plan<'_> {
             })
         })
     }
+}
+
+/// A named volume is copied whole, so the service must get the same `subpath` of it.
+fn other_part(service: &ServiceFootprint, container: &Container, mount: &Mount) -> Option<Remark> {
+    let target = mount.destination.trim_end_matches('/');
+    let planned = service.mounts.get(target)?;
+    let root = Path::new("/");
+    let (present, next) = (
+        root.join(container.sub_path(mount)),
+        root.join(&planned.sub_path),
+    );
+    (present != next).then(|| {
+        planned.at.says(format!(
+            "{} has {} of the volume {} at {target}, and {} would get {}",
+            container.name(),
+            present.display(),
+            mount.name,
+            service.key,
+            next.display()
+        ))
+    })
 }
 
 fn by_name(variables: &[String]) -> BTreeMap<&str, &str> {

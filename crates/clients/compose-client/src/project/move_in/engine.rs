@@ -51,6 +51,21 @@ pub(super) struct Config {
 pub(super) struct HostConfig {
     restart_policy: RestartPolicy,
     pub auto_remove: bool,
+    mounts: Option<Vec<MountRequest>>,
+}
+
+/// A mount as the container's creator asked for it. Only this form tells a part of a volume.
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct MountRequest {
+    target: PathBuf,
+    volume_options: Option<VolumeOptions>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct VolumeOptions {
+    subpath: PathBuf,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -153,6 +168,14 @@ impl Container {
 
     pub(super) fn mounts(&self) -> &[Mount] {
         self.mounts.as_deref().unwrap_or_default()
+    }
+
+    /// The part of its volume that a mount shows; empty for all of it.
+    pub(super) fn sub_path(&self, mount: &Mount) -> &Path {
+        let mut requests = self.host_config.mounts.iter().flatten();
+        let request = requests.find(|it| it.target == Path::new(&mount.destination));
+        let options = request.and_then(|it| it.volume_options.as_ref());
+        options.map_or_else(|| Path::new(""), |it| &it.subpath)
     }
 
     /// Each as `NAME=VALUE`, with those of its image.

@@ -9,13 +9,33 @@ use crate::{frontend::ImageSource, project::Project};
 use pontoon_compose::internal::ServiceFootprint;
 use pontoon_operations::internal::Session;
 
-pub(super) async fn bring(
+/// An image of the files, and what Docker has under its name.
+struct DockerImage<'a> {
+    image: &'a str,
+    /// With a tag.
+    name: String,
+    local: Option<LocalImage>,
+}
+
+/// A copy replaces the loaded image of its name, so all are checked before the first is copied.
+pub(super) async fn bring_all(
     project: &Project,
     session: &Session,
     frontend: &mut dyn Frontend,
     plan: &Plan<'_>,
-    image: &str,
 ) -> Result<(), ComposeError> {
+    let mut checked = Vec::new();
+    for image in plan.images() {
+        checked.push(Box::pin(check(plan, image)).await?);
+    }
+    for image in checked {
+        Box::pin(bring(project, session, frontend, image)).await?;
+    }
+    Ok(())
+}
+
+/// Refuses if a container runs another image than the one that has this name now.
+async fn check<'a>(plan: &Plan<'_>, image: &'a str) -> Result<DockerImage<'a>, ComposeError> {
     // Without a tag, Docker would save all of them.
     let has_tag = image.rsplit('/').next().is_some_and(|it| it.contains(':'));
     let name = format!("{image}{}", if has_tag { "" } else { ":latest" });
@@ -26,6 +46,15 @@ pub(super) async fn bring(
             return Err(other_image(service, container, name));
         }
     }
+    Ok(DockerImage { image, name, local })
+}
+
+async fn bring(
+    project: &Project,
+    session: &Session,
+    frontend: &mut dyn Frontend,
+    DockerImage { image, name, local }: DockerImage<'_>,
+) -> Result<(), ComposeError> {
     let Some(local) = local else {
         frontend.note(&format!("Docker does not have {name}, so nodes pull it."));
         return Ok(());

@@ -44,9 +44,7 @@ impl Project {
             check_rights(first).await?;
         }
         let _lock = lock(&plan)?;
-        for image in plan.images() {
-            Box::pin(images::bring(self, session, frontend, &plan, image)).await?;
-        }
+        Box::pin(images::bring_all(self, session, frontend, &plan)).await?;
         Box::pin(images::keep_built(self, session, &plan, flags.builds)).await?;
         self.demands_images = true;
         Box::pin(self.build(session, frontend)).await?;

@@ -275,6 +275,31 @@ fn a_take_over_refuses_a_mount_that_is_neither_copied_nor_used_in_place() {
 }
 
 #[test]
+fn a_take_over_refuses_another_part_of_a_volume() {
+    for (in_docker, in_file, told) in [
+        ("pg", "pg", ""),
+        ("./pg/", "pg", ""),
+        ("", "", ""),
+        ("pg", "new", "has /pg of the volume my_shop_data at /data"),
+        ("pg", "", "db would get /"),
+        ("", "pg", "db would get /pg"),
+    ] {
+        let mut twin =
+            container(&json!({"Name": "my_shop_data", "Destination": "/data", "RW": true}));
+        twin["HostConfig"]["Mounts"] =
+            json!([{"Target": "/data/", "VolumeOptions": {"Subpath": in_docker}}]);
+        let key = format!(
+            "volumes: [{{type: volume, source: data, target: /data, volume: {{subpath: '{in_file}'}}}}]"
+        );
+        let said = refusals(survey(&key, &[twin]).plan().unwrap().differences()).concat();
+        assert!(
+            said.contains(told) && said.is_empty() == told.is_empty(),
+            "{in_docker} and {in_file}: {said}"
+        );
+    }
+}
+
+#[test]
 fn a_take_over_names_other_variables_and_lost_neighbours() {
     let mut twin = container(&json!({}));
     twin["Config"]["Env"] = json!(["PATH=/bin", "KEPT=1", "PASSWORD=hunter", "PASSED=on"]);

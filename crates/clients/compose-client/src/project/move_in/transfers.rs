@@ -285,7 +285,7 @@ impl Plan<'_> {
             self.survey.footprint.project
         )];
         for image in self.images() {
-            lines.push(format!("  loads the image {image}, if Docker has it"));
+            lines.push(format!("  loads the image {image}, if Docker has it, in place of any loaded image of that name"));
         }
         for (service, container) in &self.containers {
             if service.image.is_none() && !service.is_deployed {
