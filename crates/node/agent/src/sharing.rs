@@ -1,6 +1,7 @@
 //! Images from and for other nodes (ADR 50). The runtimes call this from inside their pulls.
 
 mod loaded;
+mod migration;
 mod offers;
 pub(crate) mod pins;
 pub(crate) mod pulls;

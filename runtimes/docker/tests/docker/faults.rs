@@ -183,6 +183,25 @@ async fn a_loaded_image_outlives_a_prune_and_its_removal_leaves_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_removal_of_a_loaded_image_spares_a_build_that_has_taken_its_name() {
+    let mut case = case().await;
+    let runtime = case.runtime();
+    let variant = sample::Variant::new("rebuilt", serde_json::json!({"User": "8"}));
+    let name = variant.load(&*runtime).await;
+    let mut docker = |words: &str| case.subject.engines().docker(words);
+    let container = docker(&format!("create {name} true"));
+    let built = docker(&format!("commit {} {name}", container.trim()));
+    docker(&format!("rm {}", container.trim()));
+    runtime.remove_image(&name).await.unwrap();
+    assert_eq!(docker(&format!("images -q --no-trunc {name}")), built);
+    // Now the name means Docker's image.
+    runtime.remove_image(&name).await.unwrap();
+    assert!(!listed(&mut case).contains("rebuilt"));
+    drop(runtime);
+    case.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_image_that_an_earlier_release_loaded_into_docker_outlives_a_prune() {
     let mut case = case().await;
     images::load(&*case.runtime()).await;
@@ -199,7 +218,9 @@ async fn an_image_that_an_earlier_release_loaded_into_docker_outlives_a_prune() 
     let images = store.loaded().await.unwrap();
     let first = &images[0];
     let details = store.inspect(&request(&first.name)).await.unwrap();
+    assert!(store.unmigrated().await.unwrap().contains(first));
     store.migrate().await.unwrap();
+    assert_eq!(store.unmigrated().await.unwrap(), []);
     case.subject.engines().docker("image prune --all --force");
     assert_eq!(store.loaded().await.unwrap(), images);
     let after = store.inspect(&request(&first.name)).await.unwrap();

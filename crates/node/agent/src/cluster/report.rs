@@ -213,13 +213,27 @@ impl Reporter {
         reason: &'static str,
         message: String,
     ) {
-        // `kubectl describe node` looks for events that have the node's name as their uid.
-        let node = PodIdentity {
+        self.warning("Node", &self.node_identity(), field_path, reason, message);
+    }
+
+    /// Hands over an event of the type Normal about the node itself.
+    pub(crate) fn node_notice(&self, reason: &'static str, message: String) {
+        let event = pontoon_lifecycle::Event {
+            kind: pontoon_lifecycle::EventType::Normal,
+            reason,
+            message,
+            field_path: None,
+        };
+        self.event_about("Node", &self.node_identity(), &event);
+    }
+
+    /// `kubectl describe node` looks for events that have the node's name as their uid.
+    fn node_identity(&self) -> PodIdentity {
+        PodIdentity {
             namespace: "default".to_owned(),
             name: self.node.to_string(),
             uid: self.node.to_string(),
-        };
-        self.warning("Node", &node, field_path, reason, message);
+        }
     }
 
     pub(crate) fn warning(

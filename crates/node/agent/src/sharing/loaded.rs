@@ -5,7 +5,6 @@ use super::retries::Retries;
 use super::{Holder, Sharing, answer, locate_loaded, parts, server};
 use crate::limits::{
     IMAGE_EXPORT_START, IMAGE_LAST_HOLDER_TIMEOUT, IMAGE_REPAIR_GRACE, IMAGE_REPAIR_PERIOD,
-    IMAGE_RETRY_MAX,
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_runtime::Runtime;
@@ -21,23 +20,6 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 impl Sharing {
-    /// Tries until each store has the images of earlier releases. It never ends, like the agent's other tasks.
-    pub(super) async fn migrate(self: Arc<Self>) {
-        for store in self.stores() {
-            let mut pause = IMAGE_REPAIR_PERIOD;
-            while let Err(error) = store.migrate().await {
-                let message = format!(
-                    "images that an earlier release loaded are only in the engine, whose prune would delete them: {error}"
-                );
-                tracing::warn!("{message}");
-                (self.cluster.reporter).node_warning("ImageCopyFailed", message);
-                sleep(pause).await;
-                pause = (pause * 2).min(IMAGE_RETRY_MAX);
-            }
-        }
-        std::future::pending::<()>().await;
-    }
-
     /// The digests under which other nodes can get the runtime's loaded images.
     pub(crate) async fn loaded(&self, runtime: &dyn Runtime) -> Vec<LoadedImage> {
         // A load can come before the first round of repairs.

@@ -333,13 +333,23 @@ impl<E: Engine> Delegated<E> {
         Ok(None)
     }
 
-    /// Forgets a name of an image.
+    /// Forgets a name of an image. If another user of the engine has given a loaded image's name to an
+    /// image of their own, the engine keeps that.
     pub async fn remove(&self, name: &str) -> Result<(), RuntimeError> {
         let reference = read(name)?;
-        let forgotten = match self.engine.forget(&reference).await {
-            Err(error) if !matches!(error, RuntimeError::NotFound { .. }) => return Err(error),
-            answer => answer,
-        };
+        // A migration that is under way would bring the name back.
+        let loading = self.cache.loading.read().await;
+        let is_foreign = |kept: Kept| !self.grants.knows(&reference.place(), &kept.id);
+        let mut forgotten = Ok(());
+        if !(self.own.has(name).await?
+            && self.engine.find(&reference).await?.is_some_and(is_foreign))
+        {
+            forgotten = match self.engine.forget(&reference).await {
+                Err(error) if !matches!(error, RuntimeError::NotFound { .. }) => return Err(error),
+                answer => answer,
+            };
+        }
+        drop(loading);
         if !self.forget_own(name).await? {
             forgotten?;
         }

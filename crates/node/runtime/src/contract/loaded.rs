@@ -81,6 +81,11 @@ pub trait LoadedImages: Send + Sync {
     /// Lets all later pulls ask other nodes.
     fn attach(&self, peers: Weak<dyn ImagePeers>);
 
+    /// The images that [`Self::migrate`] has yet to take.
+    async fn unmigrated(&self) -> Result<Vec<LoadedImage>, RuntimeError> {
+        Ok(Vec::new())
+    }
+
     /// Takes the images that an earlier release has loaded elsewhere into the node's store. It can be repeated.
     async fn migrate(&self) -> Result<(), RuntimeError> {
         Ok(())

@@ -68,14 +68,18 @@ impl<E: Engine> Delegated<E> {
         Ok(())
     }
 
-    /// Copies an image that this node has loaded into the engine alone. Only a load leaves a grant for it.
+    /// Whether this node has loaded an image into the engine alone. Only a load leaves a grant for it.
+    async fn is_unmigrated(&self, image: &LoadedImage) -> Result<bool, RuntimeError> {
+        let (name, id) = (read(&image.name)?, image.digest.parse::<Digest>());
+        Ok(!self.own.has(&image.name).await?
+            && id.is_ok_and(|id| self.grants.knows(&name.place(), &id)))
+    }
+
+    /// Copies such an image into the library.
     async fn take_over(&self, image: &LoadedImage) -> Result<(), RuntimeError> {
         // A load of the same name must not be overwritten.
         let _alone = self.cache.loading.write().await;
-        let (name, id) = (read(&image.name)?, image.digest.parse::<Digest>());
-        if self.own.has(&image.name).await?
-            || !id.is_ok_and(|id| self.grants.knows(&name.place(), &id))
-        {
+        if !self.is_unmigrated(image).await? {
             return Ok(());
         }
         let archive = self.export(image).await?;
@@ -160,9 +164,19 @@ impl<E: Engine> LoadedImages for Delegated<E> {
         self.engine.tag(&digest, &second.place(), tag).await
     }
 
+    async fn unmigrated(&self) -> Result<Vec<LoadedImage>, RuntimeError> {
+        let mut found = Vec::new();
+        for image in self.loaded().await? {
+            if self.is_unmigrated(&image).await? {
+                found.push(image);
+            }
+        }
+        Ok(found)
+    }
+
     async fn migrate(&self) -> Result<(), RuntimeError> {
         let mut result = Ok(());
-        for image in self.loaded().await? {
+        for image in self.unmigrated().await? {
             result = result.and(Box::pin(self.take_over(&image)).await);
         }
         self.collect().await;
