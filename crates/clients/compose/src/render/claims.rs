@@ -62,14 +62,14 @@ impl Renderer<'_> {
         Ok(name)
     }
 
-    /// Refuses a second spelling of a volume. Docker has two volumes for `shared_db` and `shared-db`.
-    pub(super) fn check_spelling(&mut self, key: &str, volume: &Node, claim: &str) -> Result<()> {
+    /// Refuses one PVC for two of Docker's volumes, such as `shared_db` and `shared-db`.
+    pub(super) fn check_unshared(&mut self, key: &str, volume: &Node, claim: &str) -> Result<()> {
         let name = docker_volume_name(self.model, key, volume)?;
         let first = self.docker_volumes.entry(claim.to_owned());
         let first = first.or_insert_with(|| name.clone());
-        if *first != name && label(first) == label(&name) {
+        if *first != name {
             return volume.refuse(format!(
-                "the volumes {first} and {name} would both be the PVC {claim}; rename one"
+                "the volumes {first} and {name} would both be the PVC {claim}; rename one, or mount the same one twice"
             ));
         }
         Ok(())

@@ -156,7 +156,7 @@ impl<'a> Renderer<'a> {
         let volume = self.used("volumes", key, node)?;
         if let Some(name) = external(key, volume)? {
             let name = self.external_claim(key, volume, name)?;
-            self.check_spelling(key, volume, &name)?;
+            self.check_unshared(key, volume, &name)?;
             return Ok(mount.claim(draft, &name));
         }
         if !matches!(volume.word("driver")?, "" | "local") {
@@ -171,7 +171,7 @@ impl<'a> Renderer<'a> {
             return options.refuse("driver_opts can only bind a path, with o: bind; make a PVC for this storage, and set external: true");
         }
         let name = self.claim_name(key, volume)?;
-        self.check_spelling(key, volume, &name)?;
+        self.check_unshared(key, volume, &name)?;
         if volume.get("x-pontoon").is_none() && !self.target.claims.contains(&name) {
             self.warn(self.model.root.need("volumes")?, "a volume without a size cannot be frozen for backups; give that of a database x-pontoon: {size: 10g}");
         }

@@ -112,7 +112,7 @@ fn a_volume_with_a_name_does_not_become_a_second_one() {
 }
 
 #[test]
-fn two_spellings_of_a_volume_do_not_become_one_pvc() {
+fn two_volumes_of_docker_do_not_become_one_pvc() {
     let convert = |one: &str, other: &str| {
         let volumes = format!("volumes: {{one: {{{one}}}, other: {{{other}}}}}");
         Files(&[]).convert("volumes: ['one:/a', 'other:/b']", &volumes, None)
@@ -131,6 +131,7 @@ fn two_spellings_of_a_volume_do_not_become_one_pvc() {
         );
         convert(&first, &format!("{other}name: shared_db")).unwrap();
     }
+    convert("", "external: true, name: one").unwrap_err();
 }
 
 #[test]
