@@ -184,6 +184,69 @@ fn a_built_image_runs_as_the_named_user_and_follows_its_files() {
 }
 
 #[test]
+fn up_follows_dockers_tag_only_when_that_has_moved_since() {
+    let (engines, cluster) = (Engines::start(&root()), Cluster::start());
+    cluster.wait_for_node();
+    let project = tempfile::tempdir().unwrap();
+    let directory = project.path().to_str().unwrap();
+    let write = |name: &str, text: &str| fs::write(project.path().join(name), text).unwrap();
+    fs::copy("/bin/busybox", project.path().join("busybox")).unwrap();
+    let build = |tag: &str, version: &str| {
+        let text = format!("FROM scratch\nSTOPSIGNAL SIGKILL\nCOPY busybox /\nENV V={version}\n");
+        write("Dockerfile", &text);
+        engines.docker(&format!("build -q -t {tag} {directory}"))
+    };
+    let docker = format!("DOCKER_HOST=unix://{}", engines.socket("docker"));
+    let program = binary().display().to_string();
+    let compose = |words: &str| {
+        let start = ["-C", directory, &docker, &program, "compose"];
+        cluster.call("env", start.into_iter().chain(words.split(' ')), "")
+    };
+    let runs = |name: &str, keys: &str, version: &str| {
+        let app = format!("{{{keys}, command: /busybox sleep 600}}");
+        write(
+            "compose.yaml",
+            &format!("name: {name}\nservices: {{app: {app}}}"),
+        );
+        let up = compose("up -d");
+        assert_eq!(up.code, 0, "{up:?}");
+        assert_has(
+            &compose("exec app /busybox env").ok(),
+            &format!("V={version}"),
+        );
+        up.stderr
+    };
+    let load = |tag: &str| {
+        let archive = format!("{directory}/image.tar");
+        engines.docker(&format!("save -o {archive} {tag}"));
+        let _ = cluster.pontoon(["image", "load", &archive]).ok();
+    };
+
+    // A take-over loads Docker's image under its name.
+    build("example.test/moved:1", "first");
+    load("example.test/moved:1");
+    runs("moved", "image: 'example.test/moved:1'", "first");
+    build("example.test/moved:1", "second");
+    runs("moved", "image: 'example.test/moved:1'", "second");
+
+    // Nothing tells whether an image from elsewhere is older than Docker's.
+    let foreign = build("example.test/other:1", "loaded");
+    load("example.test/other:1");
+    engines.docker(&format!("rmi {}", foreign.trim()));
+    build("example.test/other:1", "local");
+    let warning = runs("other", "image: 'example.test/other:1'", "loaded");
+    assert_has(&warning, "pontoon image rm example.test/other:1");
+    cluster.must("image rm example.test/other:1");
+    runs("other", "image: 'example.test/other:1'", "local");
+
+    // The take-over of 0.3.0 ran a build of its own, and left the tag on Docker's.
+    build("compose.invalid/old/app", "running");
+    build("example.test/old:1", "left");
+    runs("old", "build: .", "running");
+    runs("old", "build: ., image: 'example.test/old:1'", "running");
+}
+
+#[test]
 fn dockers_commands_keep_an_images_volume_until_it_is_given_up() {
     let (engines, cluster) = (Engines::start(&root()), Cluster::start());
     cluster.wait_for_node();

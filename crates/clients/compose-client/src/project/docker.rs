@@ -96,7 +96,8 @@ async fn archive(build: &Build, file: &Path) -> io::Result<String> {
 #[serde(rename_all = "PascalCase", default)]
 pub(super) struct LocalImage {
     pub id: String,
-    pub created: Option<jiff::Timestamp>,
+    created: Option<jiff::Timestamp>,
+    metadata: ImageMetadata,
     repo_tags: Option<Vec<String>>,
     repo_digests: Option<Vec<String>>,
     config: Option<ImageSettings>,
@@ -108,7 +109,18 @@ struct ImageSettings {
     env: Option<Vec<String>>,
 }
 
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct ImageMetadata {
+    last_tag_time: Option<jiff::Timestamp>,
+}
+
 impl LocalImage {
+    /// When it was built, or last got a tag.
+    pub fn changed_at(&self) -> Option<jiff::Timestamp> {
+        self.created.max(self.metadata.last_tag_time)
+    }
+
     /// The tag of its copy on the nodes.
     fn version(&self) -> String {
         format!(":{:.16}", self.id.trim_start_matches("sha256:"))

@@ -10,8 +10,10 @@ use crate::error::ComposeError;
 use crate::frontend::{Frontend, ImageSource};
 use pontoon_client::internal::messages::RegistryUse;
 use pontoon_compose::Build;
-use pontoon_compose::internal::{ImageUse, built_repository, image_uses, tagged_services};
-use pontoon_operations::internal::Session;
+use pontoon_compose::internal::{
+    ImageUse, built_repository, image_uses, recorded_images, service_of, tagged_services,
+};
+use pontoon_operations::internal::{Session, metadata};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// In Docker, the repository of the copies that a node with the Docker runtime has made.
@@ -91,19 +93,26 @@ impl Project {
             return;
         };
         let tagged = docker::find(tag).await;
-        if last
-            .tags()
-            .iter()
-            .any(|it| !it.starts_with(&build.repository))
-        {
+        let mut tags = last.tags().iter();
+        if tags.any(|it| !it.starts_with(&build.repository) && !it.starts_with(NODE_COPIES)) {
             if tagged.is_none() {
                 self.target.images.remove(&build.service);
             }
-        } else if tagged.is_some_and(|it| it.created < last.created) {
+        } else if tagged.is_some_and(|it| self.predates_workload(&it, &build.service)) {
             // Its take-over built the image, and left the tag on Docker's older one. If this fails, so
             // does the copy of that one.
             let _ = docker::tag(&last.id, tag).await;
         }
+    }
+
+    /// Whether an image has been neither built nor tagged since a service got its workload.
+    fn predates_workload(&self, image: &LocalImage, service: &str) -> bool {
+        let workloads = self.running.iter();
+        let own = workloads.filter(|it| service_of(it) == Some(service));
+        let created = own.filter_map(|it| metadata(it).creation_timestamp).min();
+        // The server drops fractions of a second.
+        (image.changed_at().zip(created))
+            .is_some_and(|(changed, created)| changed.as_second() <= created.0.as_second())
     }
 
     /// Gives the nodes the images of these services that have no `build`, and were made on this machine.
@@ -143,9 +152,10 @@ impl Project {
                 Some(name) if local.is_named(name) => continue,
                 Some(_) => {}
                 None if is_loaded => {
-                    Box::pin(self.warn_of_loaded(session, frontend, &service, &image, &local))
-                        .await;
-                    continue;
+                    let wins = self.replaces_loaded(session, frontend, &service, &image, &local);
+                    if !Box::pin(wins).await {
+                        continue;
+                    }
                 }
                 None if Box::pin(self.is_own(session, &service, &image, &local)).await => {}
                 None => continue,
@@ -218,25 +228,53 @@ impl Project {
         false
     }
 
-    /// A loaded image is the cluster's meaning of its name. Nothing tells which of the two is newer.
-    async fn warn_of_loaded(
+    /// Whether Docker's image takes the place of a service's loaded one. A loaded image is the cluster's
+    /// meaning of its name, unless Docker's is known to be the later one.
+    async fn replaces_loaded(
         &self,
         session: &Session,
         frontend: &mut dyn Frontend,
         service: &str,
         image: &ImageUse,
         local: &LocalImage,
-    ) {
-        let name = &image.name;
-        let loaded = Box::pin(self.ask_for(session, service, name, RegistryUse::Never)).await;
-        if loaded.is_some_and(|it| !it.id.is_empty() && it.id != local.id && it.digest != local.id)
-            && !local.tags().iter().any(|it| it.starts_with(NODE_COPIES))
-        {
+    ) -> bool {
+        let Some(known) = self.known(service, image) else {
+            return false;
+        };
+        if local.tags().iter().any(|it| it.starts_with(NODE_COPIES)) {
+            return false;
+        }
+        let ask = |name| Box::pin(self.ask_for(session, service, name, RegistryUse::Never));
+        let (loaded, is_removed) = match ask(&image.name).await {
+            Some(loaded) => (Some(loaded), false),
+            // The service runs it under its pinned name.
+            None => (ask(&known.reference).await, true),
+        };
+        let Some(loaded) = loaded.filter(|it| !it.id.is_empty()) else {
+            return false;
+        };
+        if [&loaded.id, &loaded.digest].contains(&&local.id) {
+            // This machine's node has found it in Docker, from where no other node gets it.
+            let is_only_here = loaded.id == loaded.digest
+                && self.target.local_node.is_some()
+                && self.target.only_node.is_none();
+            return is_only_here && recorded_images(&self.running).get(service) != Some(known);
+        }
+        // If Docker has the loaded image too, as after a take-over, the tag has moved on from that.
+        let is_later = is_removed
+            || docker::find(&loaded.id).await.is_some()
+            || docker::find(&loaded.digest).await.is_some();
+        if is_later && Box::pin(self.is_own(session, service, image, local)).await {
+            return true;
+        }
+        if !is_removed {
+            let name = &image.name;
             let warning = image.at.says(format!(
                 "{name} is a loaded image, and this machine's Docker has another of that name. To run Docker's, first run: {command}",
                 command = pontoon_types::internal::suggest!("pontoon image rm {}", name)
             ));
             frontend.note(&format!("Warning: {warning}"));
         }
+        false
     }
 }
