@@ -34,6 +34,10 @@ pub const KILL_WAIT: Duration = Duration::from_secs(10);
 /// How long the logger may take to write what is left of the output.
 pub const LOG_WAIT: Duration = Duration::from_secs(5);
 
+/// How long a container's root may stay busy after it was read. A forked child holds it for a
+/// millisecond, and longer on a node without free CPU.
+pub(crate) const BUSY_WAIT: Duration = Duration::from_secs(10);
+
 /// Pause between two looks at something that no event tells.
 pub const LOOK_PAUSE: Duration = Duration::from_millis(10);
 

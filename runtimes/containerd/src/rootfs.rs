@@ -3,11 +3,14 @@
 //! An image is not trusted: its links may lead anywhere, so callers resolve every path below the
 //! root. A root of several layers is mounted in a mount namespace of a thread, with which it goes.
 
+use nix::errno::Errno;
 use nix::mount::{MsFlags, mount, umount};
 use nix::sched::{CloneFlags, unshare};
 use std::io;
 use std::path::Path;
+use std::time::Instant;
 
+use crate::limits::{BUSY_WAIT, LOOK_PAUSE};
 use crate::proto::types;
 
 /// What a visitor does with a root.
@@ -37,8 +40,7 @@ pub(crate) fn visit<T: Send>(
     let mounted = || {
         mount_privately(mounts, lower.as_deref(), place, access)?;
         let done = work(place);
-        // Before containerd mounts it again.
-        umount(place)?;
+        unmount(place)?;
         Ok(done)
     };
     // In a thread of its own: what it does to its mount namespace ends with it.
@@ -46,6 +48,18 @@ pub(crate) fn visit<T: Send>(
         let visitor = scope.spawn(mounted).join();
         visitor.unwrap_or_else(|_| Err(io::Error::other("the reader of the image has panicked")))
     })
+}
+
+/// A child that another thread forks has our open files until it executes. A lazy unmount would not
+/// do: an overlay must let go of its upper layer before containerd mounts that again.
+fn unmount(place: &Path) -> nix::Result<()> {
+    let deadline = Instant::now() + BUSY_WAIT;
+    loop {
+        match umount(place) {
+            Err(Errno::EBUSY) if Instant::now() < deadline => std::thread::sleep(LOOK_PAUSE),
+            result => return result,
+        }
+    }
 }
 
 /// The layers of an overlay, the highest first. The container's own layer is still empty.
@@ -133,6 +147,22 @@ fn common_parent<'a>(paths: &[&'a str]) -> &'a str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_visit_outlasts_a_child_that_has_the_root_open() {
+        let place = tempfile::tempdir().unwrap();
+        let root = [types::Mount {
+            r#type: "tmpfs".to_owned(),
+            source: "tmpfs".to_owned(),
+            ..Default::default()
+        }];
+        let child = visit(&root, place.path(), Access::Write, |root| {
+            let mut holder = std::process::Command::new("sleep");
+            holder.arg("0.5").stdin(std::fs::File::open(root).unwrap());
+            holder.spawn()
+        });
+        assert!(child.unwrap().unwrap().wait().unwrap().success());
+    }
 
     #[test]
     fn long_lists_of_layers_are_shortened_by_what_they_share() {
