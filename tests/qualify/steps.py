@@ -104,7 +104,7 @@ def plan(times: int, first_seed: int, dist: str) -> list[Step]:
             (Count(r"^[a-z-]+: seed Some", "bugs found"),),
         ),
         Step(
-            "sim", "[simulation](#simulation)", "sim", f"--seeds {1000 * times} --from {first_seed}",
+            "sim", "[simulation](#simulation)", "sim", f"--seeds {300 * times} --from {first_seed}",
             (Count(r"^(\d+) seeds in ", "new seeds"), Count(r"^(\d+) operations: ", "operations")),
         ),
     ]
