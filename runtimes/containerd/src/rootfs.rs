@@ -149,8 +149,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_visit_outlasts_a_child_that_has_the_root_open() {
-        let place = tempfile::tempdir().unwrap();
+    fn a_visit_outlasts_a_child_that_has_the_root_open() -> io::Result<()> {
+        let place = tempfile::tempdir()?;
         let root = [types::Mount {
             r#type: "tmpfs".to_owned(),
             source: "tmpfs".to_owned(),
@@ -158,10 +158,11 @@ mod tests {
         }];
         let child = visit(&root, place.path(), Access::Write, |root| {
             let mut holder = std::process::Command::new("sleep");
-            holder.arg("0.5").stdin(std::fs::File::open(root).unwrap());
+            holder.arg("0.5").stdin(std::fs::File::open(root)?);
             holder.spawn()
         });
-        assert!(child.unwrap().unwrap().wait().unwrap().success());
+        assert!(child??.wait()?.success());
+        Ok(())
     }
 
     #[test]
