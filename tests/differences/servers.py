@@ -119,7 +119,7 @@ def feature_gates(program: Path) -> str:
 
 
 @contextlib.contextmanager
-def kubernetes(program: Path, home: Path) -> Iterator[Server]:
+def kubernetes(program: Path, home: Path, with_controllers: bool) -> Iterator[Server]:
     key, tokens, log = home / "accounts.key", home / "tokens.csv", home / "kube-apiserver.log"
     subprocess.run(["openssl", "genrsa", "-out", key, "2048"], check=True, capture_output=True)
     tokens.write_text("admin,admin,admin,system:masters\n")
@@ -141,6 +141,8 @@ def kubernetes(program: Path, home: Path) -> Iterator[Server]:
             f"--service-account-signing-key-file={key}",
             f"--service-cluster-ip-range={SERVICES}",
             "--runtime-config=coordination.k8s.io/v1beta1=true",
+            # It brings a controller, which writes the status of each FlowSchema.
+            f"--enable-priority-and-fairness={with_controllers}",
             feature_gates(program),
         ) as process,
     ):
@@ -202,7 +204,8 @@ def both(kube_apiserver: Path, program: Path, with_controllers: bool) -> Iterato
     """Kubernetes, then Pontoon. kube-controller-manager is looked for beside kube-apiserver."""
     with contextlib.ExitStack() as stack:
         home = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        pair = [stack.enter_context(kubernetes(kube_apiserver, home)), stack.enter_context(pontoon(program, home))]
+        theirs = stack.enter_context(kubernetes(kube_apiserver, home, with_controllers))
+        pair = [theirs, stack.enter_context(pontoon(program, home))]
         if with_controllers:
             stack.enter_context(controller_manager(kube_apiserver.with_name("kube-controller-manager"), home))
         yield pair
