@@ -101,7 +101,7 @@ def plan(times: int, first_seed: int, dist: str) -> list[Step]:
         ),
         Step(
             "seeded-bugs", "[known bugs in the simulation](#simulation)", "seeded-bugs", "",
-            (Count(r"^[a-z-]+: seed Some", "bugs found"),),
+            (Count(r"^[a-z-]+: seed Some", "seeded bugs found"),),
         ),
         Step(
             "sim", "[simulation](#simulation)", "sim", f"--seeds {300 * times} --from {first_seed}",
