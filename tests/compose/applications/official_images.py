@@ -34,7 +34,7 @@ ADMINER = Image(("adminer:latest",), Packages("adminer", PHP, ("adminer",)), ("p
 })
 # Debian has no MySQL, and installs MariaDB in its place.
 MARIADB = Image(
-    ("mariadb:10.6.4-focal", "mysql:8.0"),
+    ("mariadb:10.6.4-focal", "mariadb:11.8", "mysql:8.0"),
     Packages("mariadb", BASE, ("mariadb-server-core", "mariadb-client-core")), ("mariadb",),
     {**SCRIPTED, "Cmd": ["mariadbd"], "Volumes": keys("/var/lib/mysql"), "ExposedPorts": keys("3306/tcp")},
 )
