@@ -9,7 +9,6 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use tokio::net::unix::pipe;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
@@ -34,7 +33,6 @@ type Wrap = fn(bytes::Bytes) -> ExecOutput;
 /// The fifos of one command, in a directory that goes with them.
 struct Fifos {
     directory: PathBuf,
-    stdin: Option<pipe::Sender>,
     outputs: Vec<(Incoming, Wrap)>,
 }
 
@@ -50,7 +48,6 @@ impl Fifos {
         layout::make_private_directory(&directory)?;
         let mut fifos = Self {
             directory,
-            stdin: None,
             outputs: Vec::new(),
         };
         let stdout = Incoming::make(&fifos.directory.join("stdout"))?;
@@ -66,7 +63,6 @@ impl Fifos {
             &path,
             nix::sys::stat::Mode::S_IRUSR | nix::sys::stat::Mode::S_IWUSR,
         )?;
-        fifos.stdin = Some(streams::outgoing(&path)?);
         Ok(fifos)
     }
 
@@ -194,8 +190,9 @@ impl Running {
             .map(|(fifo, wrap)| tokio::spawn(carry_output(fifo.opened(), sender.clone(), wrap)));
         let outputs: Vec<JoinHandle<()>> = outputs.collect();
         let (inner, target) = (self.inner.clone(), self.target.clone());
-        let mut stdin = fifos.stdin.take();
+        let stdin = fifos.directory.join("stdin");
         let carried = tokio::spawn(async move {
+            let mut stdin = Some(streams::outgoing_once_read(&stdin).await);
             if !has_input {
                 target.end_input(&inner, stdin.take()).await;
             }

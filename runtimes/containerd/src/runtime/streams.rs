@@ -10,6 +10,7 @@ use tokio::net::unix::pipe;
 use tokio::sync::mpsc;
 
 use super::{CallError, Inner, STEP_WAIT};
+use crate::limits::LOOK_PAUSE;
 use crate::proto::services::tasks::v1::{CloseIoRequest, ResizePtyRequest};
 
 /// End-of-file as typed on a terminal.
@@ -41,6 +42,19 @@ impl Incoming {
 /// The writing end of a fifo, which does not break when there is no reader.
 pub(super) fn outgoing(path: &Path) -> io::Result<pipe::Sender> {
     pipe::OpenOptions::new().read_write(true).open_sender(path)
+}
+
+/// The writing end of a fifo, as soon as it has a reader. The shim opens a command's input in the
+/// background, also after it has answered `Start`. If the last writer has gone by then, the input is
+/// lost, and the command waits for ever.
+pub(super) async fn outgoing_once_read(path: &Path) -> pipe::Sender {
+    loop {
+        // Without a reader, the error is ENXIO. Others pass too, or end with the container.
+        if let Ok(sender) = pipe::OpenOptions::new().open_sender(path) {
+            return sender;
+        }
+        tokio::time::sleep(LOOK_PAUSE).await;
+    }
 }
 
 /// The process in containerd that input is for.
@@ -124,5 +138,28 @@ impl Target {
         if let Err(error) = self.close(inner).await {
             tracing::debug!(container = %self.container, %error, "standard input is not closed");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt as _;
+    use tokio::io::AsyncReadExt as _;
+
+    #[tokio::test]
+    async fn input_and_its_end_reach_a_shim_that_opens_late() -> io::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let path = directory.path().join("stdin");
+        mkfifo(&path, Mode::S_IRWXU)?;
+        let mut ours = std::pin::pin!(outgoing_once_read(&path));
+        assert!(ours.as_mut().now_or_never().is_none());
+
+        let mut shim = pipe::OpenOptions::new().open_receiver(&path)?;
+        ours.await.write_all(b"input").await?;
+        let mut read = String::new();
+        shim.read_to_string(&mut read).await?;
+        assert_eq!(read, "input");
+        Ok(())
     }
 }
