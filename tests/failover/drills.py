@@ -100,6 +100,14 @@ def boot_id(machine: Machine) -> str:
     return machine.shell("cat /proc/sys/kernel/random/boot_id")
 
 
+def upgrade_agent(machine: Machine) -> None:
+    """Waits for the new agent's session: a primary without one cannot have a lost replica dropped."""
+    version = partial(pontoon, "get", "node", machine.name, "--output=jsonpath={.status.nodeInfo.kubeletVersion}")
+    before = version()
+    machine.shell("ln -sf /mnt/pontoon /usr/local/bin; sync; systemctl restart pontoon-agent")
+    wait_for(f"the new agent of {machine.name}", lambda: version() != before)
+
+
 def upgrade(scene: Scene) -> None:
     """Servers and agents are upgraded by hand. Then the old mirror processes go, one power cut after the other."""
     with without_restart():
@@ -111,7 +119,7 @@ def upgrade(scene: Scene) -> None:
             machine.start_server()
             wait_for("the server", partial(run, "pontoon", f"--kubeconfig={machine.directory}/kubeconfig", "get", "nodes"))
         for machine in machines():
-            machine.shell("ln -sf /mnt/pontoon /usr/local/bin; sync; systemctl restart pontoon-agent")
+            upgrade_agent(machine)
             scene.customer.wait_for_commits()
         scene.cut(scene.secondaries[0])
     scene.cut(scene.primary)
