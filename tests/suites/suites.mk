@@ -132,7 +132,7 @@ PARSERS ?= body yaml protobuf patch query spdy cel schema token gateway routes n
 
 .PHONY: fuzz
 fuzz: needs-build
-	RUSTC_WORKSPACE_WRAPPER=$(abspath chaos/fuzz/instrument.sh) $(CARGO) build -p pontoon-fuzz --features libfuzzer
+	RUSTC_WORKSPACE_WRAPPER=$(abspath chaos/fuzz/instrument.sh) $(CARGO) build $(FEATURES) -p pontoon-fuzz --features libfuzzer --bin fuzz
 	for parser in $(PARSERS); do \
 	  PARSER=$$parser CORPUS=$(FUZZED)/corpus/$$parser $(TARGET)/debug/fuzz $(FUZZED)/corpus/$$parser -artifact_prefix=$(FUZZED)/$$parser- \
 	    -max_total_time=$(or $(FUZZ_SECONDS),60) -max_len=16384 -timeout=20 -rss_limit_mb=1024 -verbosity=0 -print_final_stats=1 || exit; \
