@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Unpacks Debian's user-mode Linux into a directory, and installs nothing: the program `linux`, the
-# libraries that this machine lacks in `lib`, and the modules of a replica in `modules`.
+# `xstate.so` to preload, the libraries that this machine lacks in `lib`, and the modules of a replica in `modules`.
 # With --bench it adds DRBD's modules, and its tools and fio in `bin`.
 set -euo pipefail
 
 [ "$(uname -m)" = x86_64 ] || { echo "User-mode Linux needs an x86-64 machine" >&2; exit 1; }
 mkdir -p "${1:?usage: kernel.sh DIRECTORY [--bench]}"
+cc -O2 -shared -fPIC -Wl,-z,now -o "$1/xstate.so" "$(dirname "$0")/../../tests/guest/xstate.c"
 cd "$1"
 rm -rf work linux bin lib modules
 mkdir work bin lib modules

@@ -16,8 +16,7 @@ bench-crates: needs-build
 
 .PHONY: bench-mirror
 bench-mirror: needs-compiler needs-node needs-guest $(UML)-bench/linux
-	$(if $(HAS_AMX),$(error The group mirror needs a CPU without AMX, which user-mode Linux 6.1 does not support))
 	$(CARGO) run --release -p pontoon-chaos-mirror -- --bench --kernel $(UML)-bench --out $(TARGET)/chaos/mirror/bench
 
-$(UML)-bench/linux: chaos/mirror/kernel.sh
+$(UML)-bench/linux: chaos/mirror/kernel.sh tests/guest/xstate.c | needs-compiler
 	chaos/mirror/kernel.sh $(@D) --bench

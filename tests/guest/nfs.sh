@@ -43,6 +43,7 @@ sleep 1; busybox poweroff -f
 END
 chmod +x init
 
-timeout 1200 root/usr/bin/linux.uml mem=1500M root=/dev/root rootfstype=hostfs ro quiet uml_dir="$PWD" \
+cc -O2 -shared -fPIC -Wl,-z,now -o xstate.so "$here/xstate.c"
+timeout 1200 env LD_PRELOAD=./xstate.so root/usr/bin/linux.uml mem=1500M root=/dev/root rootfstype=hostfs ro quiet uml_dir="$PWD" \
   con=null con0=null,fd:1 init="$PWD/init" </dev/null | tee log || true
 grep -q '^exit code: 0' log

@@ -16,10 +16,10 @@ from functools import partial
 from pathlib import Path
 
 import tables
-from catalogue import Catalogue, UsageError
+from catalogue import UsageError
 from outcome import Figure, Record, Subject
 from runner import make, need_root, raise_on_sigterm, running
-from schedule import git, lack
+from schedule import git
 from steps import BENCHMARKS, BUILDS, HEADLINES, NoEvidenceError, Step, plan
 
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or "target").resolve()
@@ -69,8 +69,6 @@ def logged(name: str, *words: str) -> str:
 
 
 def run_suite(step: Step) -> str:
-    if reason := lack(Catalogue.load().suites[step.suite]):
-        raise NoEvidenceError(f"it {reason}")
     return step.evidence(logged(step.name, "suite", f"NAME={step.suite}", f"ARGS={step.arguments}"))
 
 

@@ -58,7 +58,6 @@ class Suite:
     arguments: str | None = None
     root: bool = True
     short: bool = False
-    user_mode_linux: bool = False
     by_hand: str | None = None
 
     def split(self, words: list[str]) -> tuple[dict[str, str], list[str]]:

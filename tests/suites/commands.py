@@ -12,7 +12,7 @@ from pathlib import Path
 
 from catalogue import CORE, SHORT, Catalogue, Suite, UsageError
 from runner import Runner, call, need_root, raise_on_sigterm
-from schedule import Progress, changed_files, git, in_turn, lack, obstacle, source_state
+from schedule import Progress, changed_files, git, in_turn, obstacle, source_state
 from times import Times
 
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or "target")
@@ -75,8 +75,8 @@ def run_all(runner: Runner, words: list[str]) -> bool:
     if progress.passed:
         print(f"Passed earlier with the same source: {', '.join(progress.passed)}. Delete {progress.path} to start again.")
     for suite in suites:
-        if (reason := lack(suite)) and not options_of(suite, words):
-            print(f"The suite {suite.name} will fail: it {reason}.")
+        if suite.by_hand and not options_of(suite, words):
+            print(f"The suite {suite.name} will fail: it {suite.by_hand}.")
     hours = sum(suite.minutes for suite in suites if suite.name not in progress.passed) / 60
     print(f"The suites take up to {hours:.0f} hours on two cores.")
     print("After an interruption or a failure, `make test-all` runs those that have not passed.")

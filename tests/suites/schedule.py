@@ -40,18 +40,10 @@ def in_turn(suites: list[Suite], files: list[str], turn: int) -> list[Suite]:
     return rotated(touched) + rotated([suite for suite in suites if suite not in touched])
 
 
-def lack(suite: Suite) -> str | None:
-    """What a suite needs that is not on this machine."""
-    # suites.mk has the reason, at HAS_AMX.
-    if suite.user_mode_linux and "amx_tile" in Path("/proc/cpuinfo").read_text():
-        return "needs a CPU without AMX"
-    return suite.by_hand
-
-
 def obstacle(suite: Suite, minutes_left: float, slowness: float) -> str | None:
     """Why CI does not start a suite. `slowness` compares this machine with that of `Suite.minutes`."""
     minutes = suite.minutes * max(slowness, 1)
-    return lack(suite) or (f"takes about {minutes:.0f} minutes" if minutes > minutes_left else None)
+    return suite.by_hand or (f"takes about {minutes:.0f} minutes" if minutes > minutes_left else None)
 
 
 def source_state() -> str:

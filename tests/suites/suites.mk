@@ -11,8 +11,6 @@ RELEASE := 57797c8
 # Drills that fill both cores for minutes. Each is also in the suite of its subject.
 LONG := binary(stories) & test(/(backup_campaign|maintenance)::|sixty_readers|killed_agent::.*(docker|containerd)/) | test(one_seed_gives_one_trace)
 UML := $(TARGET)/uml
-# User-mode Linux 6.1 keeps 2,696 bytes of FPU state (arch/x86/um/user-offsets.c). A host with more refuses them.
-HAS_AMX = $(shell grep -s -m1 -o amx_tile /proc/cpuinfo)
 BUILD_MIRROR = $(CARGO) build $(FEATURES) -p pontoon-chaos-mirror --profile $(PROFILE) --bin chaos-mirror
 # A run appends its name to the directory of logs. SLOWDOWN=3 suits a busy machine.
 CHAOS_MIRROR = $(PROGRAMS)/chaos-mirror --kernel $(UML) --slowdown $(or $(SLOWDOWN),1) --out $(TARGET)/chaos/mirror
@@ -185,10 +183,9 @@ chaos-mirror: needs-compiler needs-node needs-guest $(UML)/linux
 chaos-mirror-short: SLOWDOWN ?= 2
 chaos-mirror-short: needs-compiler needs-node needs-guest $(UML)/linux
 	$(BUILD_MIRROR)
-	$(if $(HAS_AMX),$(error This suite needs a CPU without AMX, which user-mode Linux 6.1 does not support))
 	$(CHAOS_MIRROR)/short $(SHORT_MIRROR)
 
-$(UML)/linux: chaos/mirror/kernel.sh
+$(UML)/linux: chaos/mirror/kernel.sh tests/guest/xstate.c | needs-compiler
 	chaos/mirror/kernel.sh $(UML)
 
 .PHONY: chaos-apps

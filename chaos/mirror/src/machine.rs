@@ -82,6 +82,7 @@ impl Machine {
         let kernel = command(&line)
             .env("TMPDIR", SCRATCH)
             .env("LD_LIBRARY_PATH", format!("{KERNEL}/lib"))
+            .env("LD_PRELOAD", format!("{KERNEL}/xstate.so"))
             .process_group(0)
             .stdin(Stdio::null())
             .stdout(self.console.try_clone()?)
