@@ -56,7 +56,14 @@ says 'Read-only file system' exec reader -- touch /data/refused
 says ' /data nfs4 ro,.*noatime,vers=4.1' exec reader -- cat /proc/mounts
 
 say "While the server hangs, a pod says so, others start, and pods with the share go"
-iptables-legacy --append INPUT --protocol tcp --dport 2049 --jump DROP
+# The last unmount waits until the server takes its delegations back. Unused ones expire in seconds.
+hang_with_delegation() {
+  iptables-legacy --flush INPUT
+  "$pontoon" exec inline -- cat /data/old >/dev/null
+  iptables-legacy --append INPUT --protocol tcp --dport 2049 --jump DROP
+  grep -q 'type: deleg.*/old"' /proc/fs/nfsd/clients/*/states
+}
+await "the node has a delegation" hang_with_delegation
 pod waiting 1 "nfs: {$nfs}"
 told waiting 'has not answered\|timed out'
 restart_agent 1

@@ -13,7 +13,7 @@ use crate::limits::VOLUME_PAYLOAD_BYTES;
 use crate::metrics::Operation;
 use crate::mounts::{path_of, sub_paths};
 use crate::ownership::{self, GroupMay};
-use crate::{claims, plugin, published};
+use crate::{claims, nfs, plugin, published};
 use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, HostPathVolumeSource, Volume};
 use pontoon_lifecycle::internal::{Facts, security, volumes};
 use pontoon_runtime::tree;
@@ -90,6 +90,7 @@ pub(crate) fn prepare(
 pub fn remove(directory: &Path) -> io::Result<()> {
     published::remove(directory)?;
     sub_paths::release_all(directory)?;
+    nfs::release_all(directory)?;
     memory::release(directory)?;
     tree::remove(directory)
 }

@@ -60,8 +60,8 @@ pub(crate) const VOLUME_BUSY_WAIT: Duration = Duration::from_secs(2);
 /// How often the node looks whether a loop device or a volume that it waits for has gone.
 pub(crate) const VOLUME_GONE_POLL: Duration = Duration::from_millis(50);
 
-/// How long an NFS server has for a mount, and for an answer before a container starts. A pod that
-/// is deleted meanwhile waits as long.
+/// How long an NFS server has for a mount, an unmount, and an answer before a container starts. A
+/// pod that is deleted meanwhile waits as long.
 pub(crate) const NFS_WAIT: Duration = Duration::from_secs(20);
 
 /// The smallest image of a volume: the journal of ext4 alone takes 4 MiB.

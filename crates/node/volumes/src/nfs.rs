@@ -2,8 +2,7 @@
 //!
 //! A share is mounted at `nfs/NAME` in the pod's directory, and linked among its volumes. Every
 //! look at the mount point can hang with the server, so the agent reads the link and the kernel's
-//! list of mounts instead. The mount goes with the pod's directory, whose removal detaches mounts
-//! and never enters one.
+//! list of mounts instead.
 
 use crate::claims;
 use crate::files::one_line;
@@ -11,15 +10,19 @@ use crate::limits::NFS_WAIT;
 use k8s_openapi::api::core::v1::{NFSVolumeSource, Volume};
 use pontoon_lifecycle::internal::{PodObjects, volumes};
 use pontoon_types::volume;
+use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io::{self, Error};
 use std::net::Ipv6Addr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Mutex, oneshot};
 use tokio::time::timeout;
+
+/// Beside the pod's directory of volumes.
+const SHARES: &str = "nfs";
 
 /// One NFS volume of a pod.
 pub(crate) struct Share<'a> {
@@ -51,6 +54,29 @@ pub fn may_hang<T>(current: &PodObjects, work: impl FnOnce() -> T) -> T {
     }
 }
 
+/// Unmounts the shares in a pod's directory. It blocks for [`NFS_WAIT`] at most.
+///
+/// The last unmount of a share returns its delegations, and waits for the server's answer. The
+/// kernel has detached the mount by then, so a thread that hangs is left behind.
+pub(crate) fn release_all(pod: &Path) -> io::Result<()> {
+    let (working, ended) = mpsc::channel::<()>();
+    for share in std::fs::read_dir(pod.join(SHARES)).into_iter().flatten() {
+        let (point, working) = (share?.path(), working.clone());
+        std::thread::Builder::new().spawn(move || {
+            // The removal of the pod's directory repeats what fails here, and reports it.
+            while unmount(&point, UnmountFlags::DETACH).is_ok() {}
+            // This detaches the copies in other mount namespaces, so it can be the last unmount.
+            let _ = std::fs::remove_dir(&point);
+            drop(working);
+        })?;
+    }
+    drop(working);
+    if ended.recv_timeout(NFS_WAIT) == Err(mpsc::RecvTimeoutError::Timeout) {
+        tracing::warn!(pod = %pod.display(), "an NFS server has not answered an unmount");
+    }
+    Ok(())
+}
+
 impl<'a> Share<'a> {
     fn of(current: &'a PodObjects, volume: &'a Volume) -> Option<Self> {
         let (source, options) = match &volume.nfs {
@@ -71,7 +97,7 @@ impl<'a> Share<'a> {
     }
 
     fn mount_point(&self, volumes: &Path) -> PathBuf {
-        volumes.with_file_name("nfs").join(self.volume)
+        volumes.with_file_name(SHARES).join(self.volume)
     }
 
     /// `SERVER:PATH`, as nfs(5) has it.
@@ -101,7 +127,7 @@ impl<'a> Share<'a> {
 
     /// Mounts the share unless it is mounted, and links it in `volumes`.
     pub(crate) async fn mount(&self, volumes: &Path) -> io::Result<()> {
-        let (point, shares) = (self.mount_point(volumes), volumes.with_file_name("nfs"));
+        let (point, shares) = (self.mount_point(volumes), volumes.with_file_name(SHARES));
         tokio::fs::create_dir_all(&shares).await?;
         tokio::fs::create_dir_all(volumes).await?;
         let mounts = tokio::task::spawn_blocking(move || pontoon_runtime::mounts::below(&shares));
