@@ -152,7 +152,7 @@ TESTED = $(if $(PONTOON_BIN),,program)
 .PHONY: chaos
 chaos: needs-build needs-chaos $(TESTED)
 	$(DRIVER) chaos
-	$(TARGET)/release/chaos $(or $(CHAOS),--servers 5 --seconds 600) --out $(TARGET)/chaos
+	$(TARGET)/release/chaos $(or $(CHAOS),--servers 5 --rounds 1) --out $(TARGET)/chaos
 
 .PHONY: chaos-nodes
 chaos-nodes: needs-build needs-chaos $(TESTED)
