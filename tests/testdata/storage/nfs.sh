@@ -70,6 +70,7 @@ restart_agent 1
 pod plain 1 'emptyDir: {}'
 ready plain
 run delete pod inline reader waiting --timeout=120s
+told inline 'has not answered an unmount'
 prints 1 sh -c 'ls "$0" | wc -l' "$data/node-1/agent/pods"
 
 say "The share has all its files"

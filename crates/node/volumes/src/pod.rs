@@ -14,7 +14,7 @@ use crate::error::{VolumeError, of_volume};
 use crate::files::blocking;
 use crate::limits::SIZE_ROLLOUT_WAIT;
 use crate::metrics::Operation;
-use crate::ports::EventTarget;
+use crate::ports::{EventTarget, Servers};
 use crate::storage::Storage;
 use crate::{claims, disks, mounts, nfs, plugin, published};
 use k8s_openapi::api::core::v1::{Container, Volume};
@@ -187,7 +187,9 @@ impl PodVolumes {
             let trash = Arc::clone(&self.storage.trash);
             tokio::task::spawn_blocking(move || trash.discard(&path, &name)).await?;
         }
-        if let Err(cause) = blocking(move || ephemeral::remove(&home)).await {
+        let (servers, id) = (Arc::clone(&self.storage.servers), self.pod.clone());
+        let warn = move |message| warn_about(&*servers, &id, "FailedUnmount", message);
+        if let Err(cause) = blocking(move || ephemeral::remove_and_warn(&home, warn)).await {
             let error = format!("{}: {cause}", self.home().display());
             tracing::warn!(pod = %self.pod.name, error, "the files of a pod could not be removed");
             return Err(io::Error::new(cause.kind(), error));
@@ -230,7 +232,11 @@ impl PodVolumes {
     }
 
     fn warn(&self, reason: &'static str, message: String) {
-        tracing::warn!(pod = %self.pod.name, reason, message);
-        (self.storage.servers).warn(EventTarget::Pod(&self.pod), reason, message);
+        warn_about(&*self.storage.servers, &self.pod, reason, message);
     }
+}
+
+fn warn_about(servers: &dyn Servers, pod: &PodIdentity, reason: &'static str, message: String) {
+    tracing::warn!(pod = %pod.name, reason, message);
+    servers.warn(EventTarget::Pod(pod), reason, message);
 }
