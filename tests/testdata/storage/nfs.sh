@@ -55,27 +55,56 @@ prints old "$pontoon" exec reader -- cat /data/new
 says 'Read-only file system' exec reader -- touch /data/refused
 says ' /data nfs4 ro,.*noatime,vers=4.1' exec reader -- cat /proc/mounts
 
-say "While the server hangs, a pod says so, others start, and pods with the share go"
+# maps POD TEXT: stores the text through mmap after the file is closed, so that nothing sends it.
+maps() {
+  "$pontoon" exec "$1" -- python3 -c '
+import ctypes, os, sys
+libc, text = ctypes.CDLL(None), sys.argv[1].encode()
+libc.mmap.restype = ctypes.c_void_p
+file = os.open("/data/mapped", os.O_RDWR)
+memory = libc.mmap(None, ctypes.c_size_t(len(text)), 3, 1, file, ctypes.c_long(0))
+os.close(file)
+ctypes.memmove(memory, text, len(text))' "$2"
+}
+
+say "A pod's last writes are on the share when it is gone"
+echo ----- >"$share/mapped"
+maps inline first
+run delete pod inline
+prints first cat "$share/mapped"
+
+say "While the server hangs, a pod says so, others start, and only pods that cannot have written go"
+for name in writer forced locker; do pod $name 1 "nfs: {$nfs}"; done
+ready writer forced locker
+"$pontoon" exec locker -- flock /data/lock sleep infinity &>/dev/null &
+await "a pod holds a lock" grep -q 'type: lock' -r /proc/fs/nfsd/clients
 # The last unmount waits until the server takes its delegations back. Unused ones expire in seconds.
 hang_with_delegation() {
   iptables-legacy --flush INPUT
-  "$pontoon" exec inline -- cat /data/old >/dev/null
+  maps writer later
+  "$pontoon" exec reader -- cat /data/old >/dev/null
   iptables-legacy --append INPUT --protocol tcp --dport 2049 --jump DROP
   grep -q 'type: deleg.*/old"' /proc/fs/nfsd/clients/*/states
 }
 await "the node has a delegation" hang_with_delegation
 pod waiting 1 "nfs: {$nfs}"
 told waiting 'has not answered\|timed out'
+run delete pod writer forced locker --wait=false
+told writer "has not confirmed the pod's writes.* 127.0.0.1:/"
+told locker 'error killing pod: volume v: the NFS server 127.0.0.1 has not answered'
 restart_agent 1
 pod plain 1 'emptyDir: {}'
 ready plain
-run delete pod inline reader waiting --timeout=120s
-told inline 'has not answered an unmount'
-prints 1 sh -c 'ls "$0" | wc -l' "$data/node-1/agent/pods"
+run delete pod forced --force
+run delete pod reader waiting --timeout=120s
+told forced 'They may arrive later'
+await "only three pods have directories" prints 3 sh -c 'ls "$0" | wc -l' "$data/node-1/agent/pods"
+says "has not confirmed the pod's writes" why pod/writer
 
 say "The share has all its files"
 iptables-legacy --flush INPUT
-prints $'old\nold\npart' cat "$share/old" "$share/new" "$share/part/file"
+run wait --for=delete pod/writer pod/locker --timeout=120s
+prints $'old\nold\npart\nlater' cat "$share/old" "$share/new" "$share/part/file" "$share/mapped"
 pod again 1 "nfs: {$nfs}"
 ready again
 run delete pod again

@@ -88,14 +88,9 @@ pub(crate) fn prepare(
 /// # Errors
 /// What the disk says; it may be repeated.
 pub fn remove(directory: &Path) -> io::Result<()> {
-    remove_and_warn(directory, |_| {})
-}
-
-/// Like [`remove`]. `warn` is told of an unmount that goes on in the background.
-pub(crate) fn remove_and_warn(directory: &Path, warn: impl FnOnce(String)) -> io::Result<()> {
     published::remove(directory)?;
     sub_paths::release_all(directory)?;
-    nfs::release_all(directory, warn)?;
+    nfs::release_all(directory)?;
     memory::release(directory)?;
     tree::remove(directory)
 }

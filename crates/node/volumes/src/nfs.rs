@@ -4,6 +4,10 @@
 //! look at the mount point can hang with the server, so the agent reads the link and the kernel's
 //! list of mounts instead.
 
+mod flush;
+
+pub(crate) use flush::Flush;
+
 use crate::claims;
 use crate::files::one_line;
 use crate::limits::NFS_WAIT;
@@ -57,8 +61,8 @@ pub fn may_hang<T>(current: &PodObjects, work: impl FnOnce() -> T) -> T {
 /// Unmounts the shares in a pod's directory. It blocks for [`NFS_WAIT`] at most.
 ///
 /// The last unmount of a share returns its delegations, and waits for the server's answer. The
-/// kernel has detached the mount by then, so a thread that hangs is left behind, and `warn` is told.
-pub(crate) fn release_all(pod: &Path, warn: impl FnOnce(String)) -> io::Result<()> {
+/// kernel has detached the mount by then, so a thread that hangs is left behind.
+pub(crate) fn release_all(pod: &Path) -> io::Result<()> {
     let (working, ended) = mpsc::channel::<()>();
     for share in std::fs::read_dir(pod.join(SHARES)).into_iter().flatten() {
         let (point, working) = (share?.path(), working.clone());
@@ -72,11 +76,7 @@ pub(crate) fn release_all(pod: &Path, warn: impl FnOnce(String)) -> io::Result<(
     }
     drop(working);
     if ended.recv_timeout(NFS_WAIT) == Err(mpsc::RecvTimeoutError::Timeout) {
-        warn(format!(
-            "an NFS server has not answered an unmount in {} seconds. Writes that the pod has not \
-             synced may still reach the share, and replace newer ones",
-            NFS_WAIT.as_secs()
-        ));
+        tracing::warn!(pod = %pod.display(), "an NFS server has not answered an unmount");
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use crate::error::{VolumeError, of_volume};
 use crate::files::blocking;
 use crate::limits::SIZE_ROLLOUT_WAIT;
 use crate::metrics::Operation;
-use crate::ports::{EventTarget, Servers};
+use crate::ports::EventTarget;
 use crate::storage::Storage;
 use crate::{claims, disks, mounts, nfs, plugin, published};
 use k8s_openapi::api::core::v1::{Container, Volume};
@@ -36,6 +36,9 @@ pub struct PodVolumes {
     csi: CsiVolumes,
     /// Held by a question to the pod's NFS servers, for as long as that hangs.
     nfs_turn: Arc<tokio::sync::Mutex<()>>,
+    nfs_flush: nfs::Flush,
+    /// Whether the pod goes even if an NFS server lacks its writes.
+    is_abandoned: AtomicBool,
     /// Held while volumes are mounted in kubelet's directory.
     publishing: tokio::sync::Mutex<()>,
     is_set_up: AtomicBool,
@@ -58,6 +61,8 @@ impl PodVolumes {
             pod,
             objects,
             nfs_turn: Arc::default(),
+            nfs_flush: nfs::Flush::default(),
+            is_abandoned: AtomicBool::new(false),
             publishing: tokio::sync::Mutex::default(),
             is_set_up: AtomicBool::new(false),
             attached: tokio::sync::Notify::new(),
@@ -179,17 +184,47 @@ impl PodVolumes {
         self.csi.has_volumes()
     }
 
-    /// Removes the pod's directory and unmounts its volumes. The data of claims stays.
+    /// Asks each of the pod's NFS servers for an answer.
+    pub async fn check_nfs_servers(&self) -> Result<(), VolumeError> {
+        for share in nfs::shares(&self.snapshot()) {
+            let answered = share.ask(&self.directory(), &self.nfs_turn).await;
+            answered.map_err(of_volume(share.volume))?;
+        }
+        Ok(())
+    }
+
+    /// Lets [`Self::release`] give up on an NFS server. For a pod that nothing waits for any more.
+    pub fn abandon(&self) {
+        self.is_abandoned.store(true, Ordering::Relaxed);
+    }
+
+    async fn flush_shares(&self) -> io::Result<()> {
+        let objects = self.snapshot();
+        let shares = nfs::shares(&objects);
+        let Err(error) = self.nfs_flush.wait(&self.home(), &shares).await else {
+            return Ok(());
+        };
+        let risk = "may arrive later and replace newer ones";
+        if self.is_abandoned.load(Ordering::Relaxed) {
+            self.warn("WritesNotFlushed", format!("{error}. They {risk}"));
+            return Ok(());
+        }
+        Err(io::Error::other(format!(
+            "{error}. The pod waits for that. After `delete --force`, its writes {risk}"
+        )))
+    }
+
+    /// Removes the pod's directory and unmounts its volumes. The data of claims stays. It fails
+    /// while an NFS server may lack writes of the pod.
     pub async fn release(&self) -> io::Result<()> {
+        self.flush_shares().await?;
         let (pod, uid, home) = (self.snapshot().pod, &self.pod.uid, self.home());
         for Volume { name, .. } in volumes(&pod).filter(|it| it.empty_dir.is_some()) {
             let (path, name) = (self.directory().join(name), format!("{uid}_{name}"));
             let trash = Arc::clone(&self.storage.trash);
             tokio::task::spawn_blocking(move || trash.discard(&path, &name)).await?;
         }
-        let (servers, id) = (Arc::clone(&self.storage.servers), self.pod.clone());
-        let warn = move |message| warn_about(&*servers, &id, "FailedUnmount", message);
-        if let Err(cause) = blocking(move || ephemeral::remove_and_warn(&home, warn)).await {
+        if let Err(cause) = blocking(move || ephemeral::remove(&home)).await {
             let error = format!("{}: {cause}", self.home().display());
             tracing::warn!(pod = %self.pod.name, error, "the files of a pod could not be removed");
             return Err(io::Error::new(cause.kind(), error));
@@ -232,11 +267,7 @@ impl PodVolumes {
     }
 
     fn warn(&self, reason: &'static str, message: String) {
-        warn_about(&*self.storage.servers, &self.pod, reason, message);
+        tracing::warn!(pod = %self.pod.name, reason, message);
+        (self.storage.servers).warn(EventTarget::Pod(&self.pod), reason, message);
     }
-}
-
-fn warn_about(servers: &dyn Servers, pod: &PodIdentity, reason: &'static str, message: String) {
-    tracing::warn!(pod = %pod.name, reason, message);
-    servers.warn(EventTarget::Pod(pod), reason, message);
 }

@@ -627,9 +627,12 @@ impl Driver {
             },
             Err(RuntimeError::NotFound { .. }) => self.unwitnessed(container, attempt),
             Err(error) => {
+                // Closing a file waits for its NFS server, whatever the signal.
+                let silent = self.volumes.check_nfs_servers().await.err();
+                let cause = silent.map(|it| format!("{it}; ")).unwrap_or_default();
                 self.warn(
                     "FailedKillPod",
-                    format!("error killing pod: {error}"),
+                    format!("error killing pod: {cause}{error}"),
                     Some(&container),
                 );
                 Input::StopFailed {

@@ -272,6 +272,7 @@ impl PodTask {
         match message {
             Message::Assign(assignment) => self.assign(*assignment),
             Message::Unassign => {
+                self.driver.volumes.abandon();
                 let grace = self.driver.own_grace();
                 self.feed(Input::Delete { grace });
             }
@@ -667,6 +668,7 @@ impl PodTask {
             });
         }
         while stops.join_next().await.is_some() {}
+        driver.volumes.abandon();
         if let Err(error) = driver.remove_all_but_layers().await {
             tracing::warn!(pod = %driver.view.pod.name, message = error.to_string(), "a pod could not be removed");
         }
