@@ -90,7 +90,7 @@ await "the node has a delegation" hang_with_delegation
 pod waiting 1 "nfs: {$nfs}"
 told waiting 'has not answered\|timed out'
 run delete pod writer forced locker --wait=false
-told writer "has not confirmed the pod's writes.* 127.0.0.1:/"
+told writer "has not confirmed the pod's writes.* 127.0.0.1:/.* replace newer ones from other nodes"
 told locker 'error killing pod: volume v: the NFS server 127.0.0.1 has not answered'
 restart_agent 1
 pod plain 1 'emptyDir: {}'

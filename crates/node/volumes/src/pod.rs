@@ -210,7 +210,7 @@ impl PodVolumes {
             return Ok(());
         }
         Err(io::Error::other(format!(
-            "{error}. The pod waits for that. After `delete --force`, its writes {risk}"
+            "{error}. The pod stays until NFS answers. Its writes {risk} from other nodes"
         )))
     }
 
