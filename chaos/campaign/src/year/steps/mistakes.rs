@@ -97,7 +97,18 @@ impl Cluster {
         for (words, child) in others {
             let output = child.wait_with_output()?;
             let text = String::from_utf8_lossy(&output.stderr);
-            ensure!(output.status.success(), "`pontoon {words}`: {text}");
+            // After the switch, a restore keeps its node. If the drain has just cordoned that, the
+            // pod cannot run until the drain has moved the PVC, and the restore says so.
+            let is_cordoned = words == restore
+                && text.contains("is restored, but its pods cannot run")
+                && text.contains("1 node(s) were unschedulable");
+            ensure!(
+                output.status.success() || is_cordoned,
+                "`pontoon {words}`: {text}"
+            );
+            if is_cordoned {
+                self.log(&text)?;
+            }
         }
         if is_refused {
             self.pontoon(&restore)?;
