@@ -2,6 +2,7 @@
 
 use super::{Fault, require};
 use crate::hub::State;
+use crate::limits::PROOF_WRITES;
 use crate::network;
 use crate::setup::NAMES;
 use anyhow::Result;
@@ -70,7 +71,12 @@ impl Fault<'_> {
         self.cluster.isolate(self.primary)?;
         self.cluster.hold(2 * self.cluster.timing.silence)?;
         let lost = reconnect()?;
-        self.cluster.wait_for_writes()?;
+        // Under load, the outage can outlast the lease. No term follows without the leader.
+        let goal = self.cluster.read(|it| it.checker.acknowledged()) + PROOF_WRITES;
+        self.cluster.wait("writes, or the end of the term", |it| {
+            let status = it.status(self.primary);
+            it.checker.acknowledged() >= goal || status.is_some_and(|it| it.device.is_none())
+        })?;
         self.expect_same_term()?;
         let resynced = self.cluster.read(State::resynced_bytes);
         require(resynced == self.resynced_before, "a replica was dropped")?;
