@@ -62,3 +62,6 @@ pub(crate) const DAY_SECONDS: i64 = 86_400;
 /// From this age on, a step lets only one day pass. The cluster CA lasts ten years, and replacing
 /// it is an operator's job.
 pub(crate) const MAX_AGE_SECONDS: i64 = 8 * 365 * DAY_SECONDS;
+
+/// A step restores one of so many newest backups. The retention keeps eight.
+pub(crate) const RECENT_BACKUPS: usize = 4;

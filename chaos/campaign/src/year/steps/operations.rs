@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::journal::now;
-use crate::limits::{EVICTION_BYTES, LARGE_IMAGE_BYTES, MACHINES};
+use crate::limits::{EVICTION_BYTES, LARGE_IMAGE_BYTES, MACHINES, RECENT_BACKUPS};
 use crate::machines::{NAMES, REGISTRY, asset, registry};
 use anyhow::{Context as _, Result, ensure};
 use pontoon_campaign::{has_condition, items};
@@ -58,12 +58,15 @@ impl Cluster {
         Ok(self.backup.insert((id.to_owned(), from..now())).clone())
     }
 
-    /// Scheduled backups may have pushed the last one out of the retention.
+    /// Later backups push the last one out of the retention, also during the step that restores it.
     pub(super) fn usable_backup(&mut self) -> Result<(String, Range<Moment>)> {
         let listed = self.await_json("backup list")?;
-        let is_listed = |id: &str| items(&listed["backups"]).iter().any(|it| it["id"] == id);
+        let backups = items(&listed["backups"]);
+        let mut ids = Vec::from_iter(backups.iter().filter_map(|it| it["id"].as_str()));
+        ids.sort_unstable();
+        let is_recent = |id: &str| ids.iter().rev().take(RECENT_BACKUPS).any(|it| *it == id);
         match self.backup.clone() {
-            Some(last) if is_listed(&last.0) => Ok(last),
+            Some(last) if is_recent(&last.0) => Ok(last),
             _ => self.back_up(),
         }
     }
